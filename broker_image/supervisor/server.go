@@ -27,7 +27,8 @@ type strayServer struct {
 	mutex sync.Mutex
 	data  string
 	// The address of Kafka's internal listener; empty if Kafka doesn't run in this container.
-	kafka string
+	kafka   string
+	deleted deletedTopics
 }
 
 // serveStrays answers the operator until the process ends. Kafka runs without it, so a failure is only logged.
@@ -86,7 +87,7 @@ func (s *strayServer) ServeHTTP(response http.ResponseWriter, request *http.Requ
 	var act func() (any, error)
 	switch request.Method + " " + request.URL.Path {
 	case "GET /stray-folders":
-		act = func() (any, error) { return listStrays(s.data) }
+		act = func() (any, error) { return listStrays(s.data, &s.deleted) }
 	case "POST /stray-folders/delete":
 		if err := json.NewDecoder(http.MaxBytesReader(response, request.Body, longestRequest)).Decode(&names); err != nil {
 			http.Error(response, "the request isn't a list of names: "+err.Error(), http.StatusBadRequest)

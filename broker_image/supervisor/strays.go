@@ -24,10 +24,13 @@ type strayFolder struct {
 	Partition int64  `json:"partition"`
 	TopicID   string `json:"topicId"`
 	Bytes     int64  `json:"bytes"`
+	// Null if the folder is empty or damaged.
+	LastBatch    *lastBatch `json:"lastBatch"`
+	TopicDeleted bool       `json:"topicDeleted"`
 }
 
 // listStrays describes the stray folders in Kafka's log folder.
-func listStrays(data string) ([]strayFolder, error) {
+func listStrays(data string, deleted *deletedTopics) ([]strayFolder, error) {
 	entries, err := os.ReadDir(data)
 	if err != nil {
 		return nil, err
@@ -46,7 +49,17 @@ func listStrays(data string) ([]strayFolder, error) {
 		if folder.Bytes, err = sizeOfSegments(filepath.Join(data, folder.Name)); err != nil {
 			return nil, err
 		}
+		// One damaged folder must not hide the others. The operator keeps it, and reports that.
+		folder.LastBatch, _ = findLastBatch(filepath.Join(data, folder.Name))
 		found = append(found, folder)
+	}
+	if len(found) > 0 {
+		if err := deleted.update(data); err != nil {
+			return nil, err
+		}
+	}
+	for i := range found {
+		found[i].TopicDeleted = deleted.ids[found[i].TopicID]
 	}
 	return found, nil
 }

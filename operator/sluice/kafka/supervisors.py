@@ -12,14 +12,15 @@ from typing import Any, Final, Protocol
 import aiohttp
 
 from sluice.http_requests import MIB, HttpFailure, HttpRequestError, ResponseTooLargeError, send_request
+from sluice.kafka.records.batch import HEADER_BYTES
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests.names import SUPERVISOR_PORT
-from sluice.plan.replicas.stray_folders import StrayFolder
+from sluice.plan.replicas.stray_folders import StrayBatch, StrayEvidence, StrayFolder
 
 _CONNECT_SECONDS: Final = 3.0
 _SECONDS: Final = 20.0
 """The supervisor begins deletions for five seconds, and the last one may be of a large folder."""
-_MAX_BYTES: Final = 16 * MIB
+_MAX_BYTES: Final = 32 * MIB
 """Enough for some 80,000 folders."""
 _QUOTED: Final = 400
 """Characters of an error that are passed on."""
@@ -63,6 +64,7 @@ class SupervisorClient:
                     int(folder["partition"]),
                     str(folder["topicId"]),
                     int(folder["bytes"]),
+                    _read_evidence(folder),
                 )
                 for folder in answer
             ]
@@ -96,6 +98,19 @@ class SupervisorClient:
         if not isinstance(answer, list):
             raise SupervisorError("its response isn't a list")
         return answer
+
+
+def _read_evidence(folder: dict[str, Any]) -> StrayEvidence | None:
+    """None for the image of release 0.4.0, which reports no evidence."""
+    if "lastBatch" not in folder:
+        return None
+    deleted = folder["topicDeleted"] is True
+    if (batch := folder["lastBatch"]) is None:
+        return StrayEvidence(None, deleted)
+    header = bytes.fromhex(batch["header"])
+    if len(header) != HEADER_BYTES:  # a shorter one would match other batches
+        raise ValueError("not the header of a batch")
+    return StrayEvidence(StrayBatch(int(batch["lastOffset"]), int(batch["bytes"]), header), deleted)
 
 
 def _explain(error: HttpRequestError) -> SupervisorError:

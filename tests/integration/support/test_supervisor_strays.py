@@ -19,7 +19,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.supervisors import NoSupervisorError, SupervisorClient, SupervisorError
 from sluice.kube import pki
 from sluice.manifests import names
-from sluice.plan.replicas.stray_folders import StrayFolder
+from sluice.plan.replicas.stray_folders import StrayEvidence, StrayFolder
 from tests.support import volumes
 from tests.support.processes import Process, free_port
 
@@ -116,7 +116,7 @@ def test_the_image_has_the_supervisor_listen_where_the_operator_asks() -> None:
 async def test_deleting_a_stray_folder_frees_its_room_though_kafka_has_the_segments_open(pod: Pod) -> None:
     folder, live = pod.add_replica(STRAY), pod.add_replica("my-topic.v1-12")
     pod.start()
-    expected = StrayFolder(STRAY, "my-topic.v1", 12, TOPIC_ID, 1000)
+    expected = StrayFolder(STRAY, "my-topic.v1", 12, TOPIC_ID, 1000, StrayEvidence(None, topic_deleted=False))
     assert await CLIENT.list_stray_folders(pod.host, pod.settings()) == [expected]
     with (folder / SEGMENT).open("rb") as segment:
         for _ in range(2):

@@ -91,6 +91,8 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, 
         self.features = dict(FEATURES)
         self.supported_features = dict(FEATURES)
         self.topics = {}
+        self.deleted_topic_ids = set()
+        """The topics whose deletion the metadata log records."""
         self.groups = {}
         self.group_configs = {}
         self.transactions = {}

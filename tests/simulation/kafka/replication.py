@@ -1,6 +1,7 @@
 """Replicas: which of them are in sync and lead, how they move, and what they leave on a disk."""
 
 import uuid
+from copy import copy
 from typing import NamedTuple
 
 from tests.simulation.kafka.errors import RefusalError
@@ -14,6 +15,7 @@ class Stray(NamedTuple):
     index: int
     size: int
     name: str
+    batches: tuple = ()
 
 
 class ReplicationActs:
@@ -136,7 +138,10 @@ class ReplicationActs:
             if node in self.brokers and self.brokers[node].fenced and partition not in self.brokers[node].uncreated:
                 topic, folders = partition.topic, self.brokers[node].unassigned
                 name = f"{topic.name}-{partition.index}.{uuid.uuid5(topic.uuid, str(len(self.journal))).hex}-stray"
-                folders.append(Stray(topic.name, topic.id, partition.index, partition.measure_replica(node), name))
+                end = partition.find_log_end(node)
+                batches = tuple(copy(batch) for batch in partition.list_batches(node) if batch.last < end)
+                size = partition.measure_replica(node) if batches else 0
+                folders.append(Stray(topic.name, topic.id, partition.index, size, name, batches))
 
     def note_uncreated(self, partition, nodes):
         """Note the replicas that brokers get while they are down."""

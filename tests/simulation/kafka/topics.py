@@ -105,6 +105,7 @@ class TopicActs:
             self.leave_folders(partition, partition.replicas)
             partition.move_start(partition.end, "DeleteTopics")
         del self.topics[name]
+        self.deleted_topic_ids.add(topic.id)
         self.note("delete topic", name, topic, None)
         for group in self.groups.values():
             for place in [place for place in group.offsets if place[0] == name]:

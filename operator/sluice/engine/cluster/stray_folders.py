@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
@@ -14,11 +14,10 @@ from sluice.api.placement import Transfer
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerStrayFolders, Room
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster, StrayFoldersView
+from sluice.engine.cluster.stray_verdicts import judge_stray_folders
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.holds import all_held_topics, read_held_topics
 from sluice.engine.runtime.reconciler import Context
-from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, Supervisors
@@ -26,14 +25,11 @@ from sluice.manifests import names
 from sluice.manifests.node import Node
 from sluice.observability.metrics import Labels
 from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
-from sluice.plan.kafka_types import NewTopic
 from sluice.plan.replicas.stray_folders import (
     HeldNames,
     StrayFolder,
-    StrayTopics,
     StrayVerdict,
     describe_deletion,
-    judge_stray_folder,
     list_stray_warnings,
     report_stray_folders,
     report_unseen_folders,
@@ -42,16 +38,12 @@ from sluice.plan.replicas.stray_folders import (
 _LOG = logging.getLogger(__name__)
 
 _AGAIN: Final = timedelta(seconds=30)
-"""The shortest time between checks of a broker that has stray folders which must stay, or that didn't answer."""
-_AGAIN_IF_NONE: Final = timedelta(minutes=5)
-"""The same for a broker without any. They arise only when Kafka starts, and each start is followed by a check."""
+"""The time until the next check of a broker whose report has just changed. It doubles while the report is unchanged."""
+_AGAIN_AT_MOST: Final = timedelta(minutes=5)
+"""Also the time for a broker without stray folders. They arise only when Kafka starts, which a check follows."""
 _PATIENCE: Final = timedelta(minutes=2)
 """The time for which replicas wait for a broker whose check fails, as when DNS has its former address. Then they return
 as far as there is room: a check that never works must not keep them away."""
-_TOPICS_AT_ONCE: Final = 200
-"""Topics that are described together, which limits the memory for a broker that returns with thousands."""
-_COLLIDES: Final = "INVALID_TOPIC"
-"""The controller's answer to a trial creation if no topic has the name, but one has a similar one, as a.b and a_b."""
 
 _Start = tuple[datetime | None, bool]
 """Tells one start of a broker from the next: when its pod became ready, and whether it serves."""
@@ -68,6 +60,8 @@ class _Check:
         size: bytes in stray folders; None if the broker didn't answer.
         clearing: the broker gets no replicas back yet.
         failing_since: since when its checks have failed without interruption.
+        interval: the time between this check and the next.
+        not_continued: the folders whose last batch their partitions don't have, which aren't compared again.
     """
 
     start: _Start | None
@@ -76,6 +70,8 @@ class _Check:
     size: int | None
     clearing: bool = False
     failing_since: datetime | None = None
+    interval: timedelta = _AGAIN
+    not_continued: frozenset[StrayFolder] = frozenset()
 
 
 @dataclass
@@ -83,6 +79,7 @@ class _Disk:
     """A broker's stray folders during one check.
 
     Attributes:
+        last: the previous check since the broker's start.
         folders: those that are left; None until the supervisor has listed them.
         failure: why a request to the supervisor or to Kafka failed.
         lasting: another attempt would fail, too.
@@ -90,6 +87,7 @@ class _Disk:
 
     broker: int
     host: str
+    last: _Check | None
     folders: dict[StrayFolder, StrayVerdict] | None = None
     failure: str = ""
     lasting: bool = False
@@ -132,8 +130,9 @@ class StrayFolderCleaner:
         # The node whose pod was just deleted wouldn't answer, and the next reconciliation follows within seconds.
         if due and kafka.answers and not decided.restarts:
             nodes: list[Node | LeftoverNode] = [*observed.desired.nodes, *observed.desired.leftover]
+            current = {id_: check for id_, check in checks.items() if id_ in due and check.start == starts[id_]}
             disks = [
-                _Disk(node.id, names.node_host(cluster.name, cluster.namespace, node.name))
+                _Disk(node.id, names.node_host(cluster.name, cluster.namespace, node.name), current.get(node.id))
                 for node in nodes
                 if node.id in due
             ]
@@ -147,10 +146,7 @@ class StrayFolderCleaner:
             for disk in disks:
                 id_ = disk.broker
                 freed |= {id_} if disk.deleted else set()
-                failing_since = (
-                    checks[id_].failing_since if id_ in checks and checks[id_].start == starts[id_] else None
-                )
-                checks[id_] = self._conclude(cluster, disk, starts[id_], entries.get(id_), failing_since)
+                checks[id_] = self._conclude(cluster, disk, starts[id_], entries.get(id_))
 
         reported = [
             entry for id_ in sorted(brokers) if (entry := checks[id_].entry if id_ in checks else entries.get(id_))
@@ -187,7 +183,8 @@ class StrayFolderCleaner:
             return
         # Holds from before a restore of Kubernetes are known only by their ACLs.
         by_acl = await read_held_topics(admin)
-        verdicts = await _judge(cluster, admin, folders, self._read_holds(cluster, by_acl))
+        not_continued = {folder for disk in disks if disk.last for folder in disk.last.not_continued}
+        verdicts = await judge_stray_folders(admin, folders, self._read_holds(cluster, by_acl), not_continued)
         # Once more, for a hold that was created while Kafka was asked.
         held = self._read_holds(cluster, by_acl)
         for disk in disks:
@@ -202,66 +199,41 @@ class StrayFolderCleaner:
         held = all_held_topics(self._context.index)
         return HeldNames({*by_acl, *held.within(cluster.key)}, held.by_id.keys())
 
-    def _conclude(
-        self,
-        cluster: Cluster,
-        disk: _Disk,
-        start: _Start,
-        before: BrokerStrayFolders | None,
-        failing_since: datetime | None,
-    ) -> _Check:
+    def _conclude(self, cluster: Cluster, disk: _Disk, start: _Start, before: BrokerStrayFolders | None) -> _Check:
         """Publish the Events of a broker's check, and return what is remembered of it."""
-        now, events = self._context.clock(), self._context.events
-        failing_since = (failing_since or now) if disk.failure else None
+        now = self._context.clock()
+        events = self._context.events
+        failing_since = None
+        if disk.failure:
+            failing_since = disk.last.failing_since if disk.last and disk.last.failing_since else now
         waits = failing_since is not None and not disk.lasting and now - failing_since < _PATIENCE
         if disk.folders is None:
             entry = report_unseen_folders(disk.broker, disk.failure, before)
-            return _Check(start, now + _AGAIN, entry, None, waits, failing_since)
+            interval = _AGAIN if waits else _choose_interval(disk.last, entry)
+            return _Check(start, now + interval, entry, None, waits, failing_since, interval)
         if disk.deleted:
             events.publish(cluster, "Normal", Reason.STRAY_FOLDERS, describe_deletion(disk.broker, disk.deleted))
         if not disk.folders:
-            return _Check(start, now + _AGAIN_IF_NONE, None, 0)
+            return _Check(start, now + _AGAIN_AT_MOST, None, 0)
         entry = report_stray_folders(disk.broker, disk.folders, disk.failure)
         size = sum(folder.size_bytes for folder in disk.folders)
-        if (
-            disk.deleted and StrayVerdict.DELETE in disk.folders.values()
-        ):  # the supervisor's time for one request was over
-            return _Check(start, now, entry, size, clearing=True)
+        not_continued = frozenset(one for one, verdict in disk.folders.items() if verdict is StrayVerdict.NOT_CONTINUED)
+        verdicts = set(disk.folders.values())
+        # One check compares only so many folders, and one request to the supervisor deletes only so many.
+        has_more = StrayVerdict.COMPARING in verdicts or (disk.deleted and StrayVerdict.DELETE in verdicts)
+        if has_more and not disk.failure:
+            return _Check(start, now, entry, size, clearing=True, not_continued=not_continued)
         if entry != before:
             events.publish(cluster, "Warning", Reason.STRAY_FOLDERS, entry.message)
-        return _Check(start, now + _AGAIN, entry, size, waits, failing_since)
+        interval = _AGAIN if waits else _choose_interval(disk.last, entry)
+        return _Check(start, now + interval, entry, size, waits, failing_since, interval, not_continued)
 
 
-async def _judge(
-    cluster: Cluster, admin: KafkaAdmin, folders: Sequence[StrayFolder], held: HeldNames
-) -> Mapping[StrayFolder, StrayVerdict]:
-    """Decide on folders by fresh descriptions of their topics. Held topics aren't described: holds last for months."""
-    elections = cluster.spec.failover.unclean_election if cluster.spec.failover is not None else []
-    verdicts = {folder: StrayVerdict.HELD for folder in folders if held.cover(folder)}
-    by_topic: dict[str, list[StrayFolder]] = {}
-    shortened: list[StrayFolder] = []
-    for folder in folders:
-        if folder not in verdicts:
-            (shortened if folder.is_shortened else by_topic.setdefault(folder.topic, [])).append(folder)
-    for batch in chunks(sorted(by_topic), _TOPICS_AT_ONCE):
-        topics = await _describe(admin, batch)
-        verdicts |= {
-            folder: judge_stray_folder(folder, topics, held, elections) for name in batch for folder in by_topic[name]
-        }
-    if shortened:
-        answers = await admin.each_topic()
-        topics = StrayTopics(answers.found, complete=not answers.errors)
-        verdicts |= {folder: judge_stray_folder(folder, topics, held, elections) for folder in shortened}
-    return verdicts
-
-
-async def _describe(admin: KafkaAdmin, topics: Sequence[str]) -> StrayTopics:
-    """Describe topics. About those that the broker leaves out, a trial creation asks the controller."""
-    answers = await admin.each_topic(topics)
-    missing = [name for name in topics if name not in answers.found and name not in answers.errors]
-    trials = await admin.create_topics([NewTopic(name, 1, 1) for name in missing], validate_only=True)
-    absent = {name for name, error in trials.items() if error is None or error.code == _COLLIDES}
-    return StrayTopics(answers.found, absent)
+def _choose_interval(last: _Check | None, entry: BrokerStrayFolders) -> timedelta:
+    """The time until a broker's next check. Kept folders can remain for months."""
+    if last is None or last.entry != entry:
+        return _AGAIN
+    return min(2 * last.interval, _AGAIN_AT_MOST)
 
 
 async def _delete(supervisors: Supervisors, settings: ConnectionSettings, disk: _Disk) -> None:

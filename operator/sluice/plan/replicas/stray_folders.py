@@ -2,6 +2,10 @@
 
 A broker that starts renames the folder of each replica that it no longer has, because the replica was moved away or its
 topic was deleted meanwhile. Kafka never uses or deletes such a folder, and retention doesn't reach it.
+
+A folder can be the last copy of its records. After the controllers go back to a backup, a moved partition starts again
+with an empty log, which is in sync and uses the same offsets and leader epochs again, and a younger topic is absent.
+So only content shows that a partition continues a folder's log, and only a record of it that a topic was deleted.
 """
 
 from __future__ import annotations
@@ -13,7 +17,6 @@ from enum import Enum
 from functools import cached_property
 from typing import Final
 
-from sluice.api.failover import UncleanElection
 from sluice.api.storage_status import BrokerStrayFolders
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.text import describe_bytes, format_bytes, format_count, name_items
@@ -22,14 +25,46 @@ _LONGEST_NAME: Final = 255
 
 
 @dataclass(frozen=True, slots=True)
+class StrayBatch:
+    """The last record batch in a stray folder.
+
+    Attributes:
+        header: its offsets, leader epoch, timestamps and producer, and the checksum of its records, as in the log.
+    """
+
+    last_offset: int
+    size_bytes: int
+    header: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class StrayEvidence:
+    """The facts that a supervisor reads from its disk about a stray folder.
+
+    Attributes:
+        last_batch: None if the folder is empty or damaged.
+        topic_deleted: the broker's copy of the metadata log records the deletion of the folder's topic id.
+    """
+
+    last_batch: StrayBatch | None
+    topic_deleted: bool
+
+
+@dataclass(frozen=True, slots=True)
 class StrayFolder:
-    """A stray folder on a broker's disk. ``topic_id`` is empty if the folder has none."""
+    """A stray folder on a broker's disk.
+
+    Attributes:
+        topic_id: empty if the folder has none.
+        evidence: None if the broker's image is too old to report it.
+    """
 
     name: str
     topic: str
     partition: int
     topic_id: str
     size_bytes: int
+    evidence: StrayEvidence | None = None
 
     @property
     def is_shortened(self) -> bool:
@@ -45,13 +80,29 @@ class StrayVerdict(Enum):
     """The decision on a stray folder. Its value ends a sentence that begins with "the folders of topic a"."""
 
     DELETE = "are being deleted"
+    NOT_CONTINUED = (
+        "may be the only copy of some records, and are kept because their live partitions don't contain their last "
+        "records"
+    )
+    NO_PARTITION = (
+        "may be the only copy of their records, and are kept because their partitions don't exist and Kafka has no "
+        "record that the topic was deleted"
+    )
+    UNREADABLE = "are kept because their last segment is damaged, so Sluice can't compare them with their partitions"
+    OLD_IMAGE = (
+        "are kept because the broker's image is too old to report their content (to restart the nodes with the "
+        "current image, run kubectl sluice upgrade roll)"
+    )
     HELD = "are kept until their RetentionHold ends"
     NOT_IN_SYNC = "are kept until all replicas of their partitions are in sync"
-    UNCLEAN_ELECTION = (
-        "may contain records that were lost in an unclean election, and are kept until you remove their partitions "
-        "from spec.failover.uncleanElection"
-    )
+    COMPARING = "are being compared with their live partitions"
     UNKNOWN = "are kept until Kafka reports the state of their partitions"
+
+
+WITHOUT_EVIDENCE: Final = frozenset(
+    {StrayVerdict.NOT_CONTINUED, StrayVerdict.NO_PARTITION, StrayVerdict.UNREADABLE, StrayVerdict.OLD_IMAGE}
+)
+"""The verdicts that waiting doesn't change."""
 
 
 @dataclass(frozen=True)
@@ -74,45 +125,51 @@ class StrayTopics:
 
     Attributes:
         described: the topics that a broker has described, by name.
-        absent: names that the controller confirms no topic has. A broker that lags leaves out topics that exist.
-        complete: ``described`` has all topics of the cluster.
+        unanswered: the names for which the broker returned an error.
     """
 
     described: Mapping[str, TopicDescription]
-    absent: Collection[str] = frozenset()
-    complete: bool = False
+    unanswered: Collection[str] = frozenset()
 
     @cached_property
-    def by_id(self) -> Mapping[str, TopicDescription]:
-        """The described topics, by id."""
+    def _by_id(self) -> Mapping[str, TopicDescription]:
         return {topic.id: topic for topic in self.described.values() if topic.id}
 
+    def find_topic(self, folder: StrayFolder) -> TopicDescription | None:
+        """The live topic of a folder. A folder without an id is taken for the topic of its name."""
+        return self._by_id.get(folder.topic_id) if folder.topic_id else self.described.get(folder.topic)
 
-def judge_stray_folder(
-    folder: StrayFolder, topics: StrayTopics, held: HeldNames, elections: Iterable[UncleanElection] = ()
-) -> StrayVerdict:
-    """Decide whether a stray folder is deleted. ``elections``: the unclean elections that the spec allows."""
+
+def judge_stray_folder(folder: StrayFolder, topics: StrayTopics, held: HeldNames) -> StrayVerdict:
+    """Decide whether a stray folder is deleted. After `StrayVerdict.COMPARING`, `judge_live_batch` decides."""
     if held.cover(folder):
         return StrayVerdict.HELD
-    topic = topics.by_id.get(folder.topic_id) if folder.topic_id else topics.described.get(folder.topic)
+    if folder.size_bytes == 0:
+        return StrayVerdict.DELETE
+    if folder.evidence is None:
+        return StrayVerdict.OLD_IMAGE
+    topic = topics.find_topic(folder)
     if topic is None:
-        return StrayVerdict.DELETE if _is_topic_deleted(folder, topics) else StrayVerdict.UNKNOWN
-    if any((allowed.topic, allowed.partition) == (topic.name, folder.partition) for allowed in elections):
-        return StrayVerdict.UNCLEAN_ELECTION
+        if any(folder.may_be_of(name) for name in topics.unanswered):
+            return StrayVerdict.UNKNOWN
+        return StrayVerdict.DELETE if folder.evidence.topic_deleted else StrayVerdict.NO_PARTITION
     partition = next((part for part in topic.partitions if part.id == folder.partition), None)
     if partition is None:
-        return StrayVerdict.UNKNOWN
+        return StrayVerdict.NO_PARTITION
+    if folder.evidence.last_batch is None:
+        return StrayVerdict.UNREADABLE
     in_sync = partition.leader is not None and not partition.offline and set(partition.replicas) <= set(partition.isr)
-    return StrayVerdict.DELETE if in_sync else StrayVerdict.NOT_IN_SYNC
+    return StrayVerdict.COMPARING if in_sync else StrayVerdict.NOT_IN_SYNC
 
 
-def _is_topic_deleted(folder: StrayFolder, topics: StrayTopics) -> bool:
-    """Whether the topic of a folder is deleted, given that no described topic has its id."""
-    if folder.is_shortened:
-        namesakes = [topic for name, topic in topics.described.items() if folder.may_be_of(name)]
-        return topics.complete and all(folder.topic_id and topic.id for topic in namesakes)
-    successor = topics.described.get(folder.topic)
-    return folder.topic in topics.absent if successor is None else bool(successor.id)
+def judge_live_batch(last: StrayBatch, live: bytes) -> StrayVerdict:
+    """Decide on a folder by ``live``, the bytes that its partition's leader returns for its last offset.
+
+    Replicas copy a log in order, so a log that has the folder's last batch has also had all batches before it. A batch
+    that retention or compaction has removed proves nothing, because they also remove batches from a log that started
+    again.
+    """
+    return StrayVerdict.DELETE if live.startswith(last.header) else StrayVerdict.NOT_CONTINUED
 
 
 def describe_deletion(broker: int, deleted: Collection[StrayFolder]) -> str:

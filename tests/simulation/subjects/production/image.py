@@ -4,6 +4,7 @@ It also plays the nodes' log levels, which the operator reads from each node dir
 """
 
 from contextlib import suppress
+from dataclasses import replace
 
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.observability.http_pages import FetchError
@@ -15,6 +16,11 @@ with suppress(ImportError):  # release 0.3.0 has none of these, and asks for not
     from sluice.kafka.supervisors import StrayFolder, SupervisorError
     from sluice.observability.node_metrics import LogRecovery
 
+StrayEvidence = None
+with suppress(ImportError):  # release 0.4.0 asks for no evidence
+    from sluice.kafka.supervisors import StrayBatch, StrayEvidence
+
+_HEADER_BYTES = 61
 _LOGS = 10_000
 DELIVERY_SECONDS = 70
 """The time in which a kubelet updates the files of a Secret in a running pod."""
@@ -55,8 +61,18 @@ class PlayedImage:
         return LogRecovery(logs=max(1, round(_LOGS * (1 - done))), segments=1)
 
     async def list_stray_folders(self, host, _settings):
-        strays = self._find_broker(host).strays
-        return [StrayFolder(one.name, one.topic, one.index, one.topic_id, one.size) for one in strays]
+        return [self._describe_stray(one) for one in self._find_broker(host).strays]
+
+    def _describe_stray(self, stray):
+        folder = StrayFolder(stray.name, stray.topic, stray.index, stray.topic_id, stray.size)
+        if StrayEvidence is None:
+            return folder
+        last = None
+        if stray.batches:
+            batch = stray.batches[-1]
+            last = StrayBatch(batch.last, batch.size, batch.encode()[:_HEADER_BYTES])
+        deleted = stray.topic_id in self._simulation.kafka.deleted_topic_ids
+        return replace(folder, evidence=StrayEvidence(last, deleted))
 
     async def delete_stray_folders(self, host, _settings, names):
         broker = self._find_broker(host)

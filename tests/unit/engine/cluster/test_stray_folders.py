@@ -20,7 +20,8 @@ from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState, NodesUpToDate
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
-from sluice.plan.replicas.stray_folders import StrayFolder
+from sluice.plan.replicas.stray_folders import StrayBatch, StrayEvidence, StrayFolder
+from tests.simulation.kafka.log import Partition
 from tests.unit.engine.cluster.clusters import POOL, load_objects
 from tests.unit.engine.world import CLUSTER, World, edit_replies
 
@@ -58,9 +59,24 @@ def world():
     world.start_nodes()
     world.disks = world.context.supervisors = PlayedSupervisors()
     world.cleaner = StrayFolderCleaner(world.context)
-    topic = world.kafka.create_topic("orders", placements=[[0, 1]] * 2)
-    world.disks.folders = [StrayFolder(f"orders-{n}.{'a' * 32}-stray", "orders", n, topic.id, 1024) for n in (0, 1)]
+    world.kafka.create_topic("orders", placements=[[0, 1]] * 2)
+    world.disks.folders = [leave_folder(world, "orders", index) for index in (0, 1)]
     return world
+
+
+def leave_folder(world, topic, index, record="a record"):
+    """Write a record, and return a folder that ends with it."""
+    world.kafka.produce(topic, index, record)
+    partition = world.kafka.find_partition(topic, index)
+    batch = partition.batches[-1]
+    evidence = StrayEvidence(StrayBatch(batch.last, batch.size, batch.encode()[:61]), topic_deleted=False)
+    return StrayFolder(f"{topic}-{index}.{batch.last:032x}-stray", topic, index, partition.topic.id, 1024, evidence)
+
+
+def start_log_again(world, topic, index):
+    """Empty a partition, as restored controllers do if they assign it to brokers that no longer have it."""
+    partitions = world.kafka.topics[topic].partitions
+    partitions[index] = Partition(partitions[index].topic, index, partitions[index].replicas)
 
 
 async def reconcile(world, *, full=False, returns=False):
@@ -145,19 +161,97 @@ async def test_a_hold_that_only_kafkas_acls_show_keeps_the_folders(world):
 async def test_the_acls_that_protect_sluices_own_topics_are_not_taken_for_a_hold(world):
     topic = world.kafka.create_topic("sluice-replay-audit", placements=[[0, 1]])
     world.kafka.add_acl("User:*", "Delete", "Topic", topic.name, permission="Deny")
-    world.disks.folders = [StrayFolder(f"{topic.name}-0.{'a' * 32}-stray", topic.name, 0, topic.id, 1024)]
+    world.disks.folders = [leave_folder(world, topic.name, 0)]
     await reconcile(world)
     assert world.disks.folders == []
 
 
-async def test_a_topic_that_a_broker_leaves_out_is_not_taken_for_deleted(world):
-    edit_replies(world.kafka, "Metadata", lambda reply, _: reply.topics.clear())
+@pytest.mark.parametrize("new_records", [0, 1, 5])
+async def test_a_folder_is_kept_if_its_partition_started_again_however_long_the_new_log_is(world, new_records):
+    start_log_again(world, "orders", 0)
+    for _ in range(new_records):
+        world.kafka.produce("orders", 0, "b record")
     [entry] = (await reconcile(world)).entries
-    assert (entry.folders, len(world.disks.folders)) == (2, 2)
-    world.kafka.delete_topic("orders")
+    assert [folder.partition for folder in world.disks.folders] == [0]
+    assert "the folders of topic orders may be the only copy of some records" in entry.message
+    assert ("demo", "StrayFolders", entry.message) in world.events
+
+
+async def test_a_folder_is_kept_if_the_live_log_starts_after_it(world):
+    start_log_again(world, "orders", 0)
+    world.kafka.produce("orders", 0, "new", "newer")
+    world.kafka.delete_records("orders", 0, 2)
+    [entry] = (await reconcile(world)).entries
+    assert [folder.partition for folder in world.disks.folders] == [0]
+    assert "live partitions don't contain their last records" in entry.message
+
+
+async def test_a_folder_is_deleted_if_the_live_log_continues_it_also_after_earlier_records_expired(world):
+    world.disks.folders.append(leave_folder(world, "orders", 0, "a second folder of the partition"))
+    world.disks.folders.append(leave_folder(world, "orders", 1))
+    del world.disks.folders[1]
+    world.kafka.produce("orders", 0, "later")
+    world.kafka.delete_records("orders", 1, 1)
+    await reconcile(world)
+    assert world.disks.folders == []
+
+
+async def test_a_kept_folder_is_compared_once_is_checked_ever_more_rarely_and_keeps_no_replicas_away(world):
+    for index in (0, 1):
+        start_log_again(world, "orders", index)
+    await reconcile(world, returns=True)
+    assert has_replicas_back(world)
+    world.asked.clear()
+    world.disks.lists = 0
+    for _ in range(120):
+        world.now += MINUTE / 2
+        await reconcile(world)
+    assert set(world.asked) == {"DescribeCluster", "DescribeAcls"}
+    assert world.disks.lists <= 3 * 12 + 3, "each broker every five minutes, and a little more often at first"
+    assert len(world.disks.folders) == 2
+
+
+async def test_many_large_batches_are_compared_in_several_checks_and_kept_folders_do_not_delay_the_others(world):
+    world.kafka.create_topic("films", placements=[[0, 1]] * 80)
+    world.disks.folders = [leave_folder(world, "films", index, bytes(1_000_000)) for index in range(80)]
+    for index in range(70):
+        start_log_again(world, "films", index)
+    first = await reconcile(world)
+    assert (first.clearing, len(world.disks.folders), world.events) == ({2}, 80, [])
+    assert "are being compared" in first.entries[0].message
+    await reconcile(world)
+    assert [folder.partition for folder in world.disks.folders] == list(range(70))
+
+
+async def test_a_leader_that_does_not_answer_decides_nothing_and_keeps_no_replicas_away(world):
+    world.kafka.throttles = True
+    strays = await reconcile(world)
+    assert (strays.clearing, len(world.disks.folders)) == (set(), 2)
+    assert "until Kafka reports" in strays.entries[0].message
+    world.kafka.throttles = False
     world.now += MINUTE
     await reconcile(world)
-    assert (world.disks.folders, world.topic_names) == ([], set())
+    assert world.disks.folders == []
+
+
+async def test_the_folders_of_an_absent_topic_are_kept_until_its_deletion_is_on_record(world):
+    del world.kafka.topics["orders"]
+    [entry] = (await reconcile(world)).entries
+    assert len(world.disks.folders) == 2
+    assert "Kafka has no record that the topic was deleted" in entry.message
+    world.disks.folders = [
+        replace(folder, evidence=replace(folder.evidence, topic_deleted=True)) for folder in world.disks.folders
+    ]
+    world.now += MINUTE
+    await reconcile(world)
+    assert world.disks.folders == []
+
+
+async def test_the_folders_of_an_image_that_reports_no_evidence_are_kept(world):
+    world.disks.folders = [replace(folder, evidence=None) for folder in world.disks.folders]
+    [entry] = (await reconcile(world, returns=True)).entries
+    assert (len(world.disks.folders), has_replicas_back(world)) == (2, True)
+    assert "kubectl sluice upgrade roll" in entry.message
 
 
 async def test_a_broker_that_waits_for_room_gets_its_stray_folders_deleted(world):

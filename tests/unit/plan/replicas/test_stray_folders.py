@@ -6,14 +6,16 @@ from dataclasses import replace
 
 import pytest
 
-from sluice.api.failover import UncleanElection
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
 from sluice.plan.replicas.stray_folders import (
     HeldNames,
+    StrayBatch,
+    StrayEvidence,
     StrayFolder,
     StrayTopics,
     StrayVerdict,
     describe_deletion,
+    judge_live_batch,
     judge_stray_folder,
     list_stray_warnings,
     report_stray_folders,
@@ -21,9 +23,12 @@ from sluice.plan.replicas.stray_folders import (
 )
 
 SUFFIX = f"-0.{'a' * 32}-stray"
-FOLDER = StrayFolder(f"orders{SUFFIX}", "orders", 0, "id", 2**30)
+LAST = StrayBatch(last_offset=9, size_bytes=100, header=bytes(range(61)))
+EVIDENCE = StrayEvidence(LAST, topic_deleted=False)
+FOLDER = StrayFolder(f"orders{SUFFIX}", "orders", 0, "id", 2**30, EVIDENCE)
+OF_DELETED_TOPIC = replace(FOLDER, evidence=StrayEvidence(LAST, topic_deleted=True))
 LONG = "x" * 249
-SHORTENED = StrayFolder(LONG[: 255 - len(SUFFIX)] + SUFFIX, LONG[: 255 - len(SUFFIX)], 0, "id", 1)
+SHORTENED = StrayFolder(LONG[: 255 - len(SUFFIX)] + SUFFIX, LONG[: 255 - len(SUFFIX)], 0, "id", 1, EVIDENCE)
 WHOLE = PartitionDescription(0, 1, 0, (1, 2, 3), (3, 2, 1))
 NO_HOLD = HeldNames()
 
@@ -36,44 +41,63 @@ def described(name="orders", id_="id", **changes):
 @pytest.mark.parametrize(
     ("topics", "verdict"),
     [
-        (described(), StrayVerdict.DELETE),
+        (described(), StrayVerdict.COMPARING),
         (described(isr=(1, 2)), StrayVerdict.NOT_IN_SYNC),
         (described(replicas=(1, 2, 3, 4)), StrayVerdict.NOT_IN_SYNC),
         (described(leader=None), StrayVerdict.NOT_IN_SYNC),
         (described(offline=(3,)), StrayVerdict.NOT_IN_SYNC),
-        (described(id=1), StrayVerdict.UNKNOWN),
-        (described(id_="created again", isr=()), StrayVerdict.DELETE),
-        (described(id_=""), StrayVerdict.UNKNOWN),
-        (StrayTopics({}, absent={"orders"}), StrayVerdict.DELETE),
-        (StrayTopics({}), StrayVerdict.UNKNOWN),
+        (described(id=1), StrayVerdict.NO_PARTITION),
+        (described(id_="created again"), StrayVerdict.NO_PARTITION),
+        (StrayTopics({}), StrayVerdict.NO_PARTITION),
+        (StrayTopics({}, unanswered={"orders"}), StrayVerdict.UNKNOWN),
     ],
 )
-def test_a_folder_goes_if_its_partition_is_in_sync_or_its_topic_is_deleted_and_never_while_held(topics, verdict):
+def test_no_description_of_a_topic_is_enough_to_delete_a_folder(topics, verdict):
     assert judge_stray_folder(FOLDER, topics, NO_HOLD) is verdict
-    for held in (HeldNames(names={"orders"}), HeldNames(ids={"id"})):
-        assert judge_stray_folder(FOLDER, topics, held) is StrayVerdict.HELD
 
 
-def test_a_folder_without_an_id_is_taken_for_the_present_topic_of_its_name():
-    folder = replace(FOLDER, topic_id="")
-    assert judge_stray_folder(folder, described(isr=(1,)), NO_HOLD) is StrayVerdict.NOT_IN_SYNC
-    assert judge_stray_folder(folder, described(), NO_HOLD) is StrayVerdict.DELETE
+def test_a_folder_is_deleted_only_if_the_live_batch_has_the_same_header():
+    assert judge_live_batch(LAST, LAST.header + b"records") is StrayVerdict.DELETE
+    for live in (b"", LAST.header[:-1], *(LAST.header.replace(bytes([byte]), b"\xff") for byte in LAST.header)):
+        assert judge_live_batch(LAST, live) is StrayVerdict.NOT_CONTINUED
 
 
-def test_a_shortened_name_is_never_taken_for_a_deleted_topics():
-    lagging = replace(described(LONG, isr=(1,)), complete=True)
-    assert judge_stray_folder(SHORTENED, lagging, NO_HOLD) is StrayVerdict.NOT_IN_SYNC
-    assert judge_stray_folder(replace(SHORTENED, topic_id=""), lagging, NO_HOLD) is StrayVerdict.UNKNOWN
-    assert judge_stray_folder(SHORTENED, StrayTopics({}, absent={SHORTENED.topic}), NO_HOLD) is StrayVerdict.UNKNOWN
-    assert judge_stray_folder(SHORTENED, StrayTopics({}, complete=True), NO_HOLD) is StrayVerdict.DELETE
+@pytest.mark.parametrize(
+    ("topics", "verdict"),
+    [
+        (StrayTopics({}), StrayVerdict.DELETE),
+        (described(id_="created again", isr=()), StrayVerdict.DELETE),
+        (StrayTopics({}, unanswered={"orders"}), StrayVerdict.UNKNOWN),
+        (described(), StrayVerdict.COMPARING),
+    ],
+)
+def test_a_recorded_deletion_counts_unless_restored_controllers_may_have_the_topic_again(topics, verdict):
+    assert judge_stray_folder(OF_DELETED_TOPIC, topics, NO_HOLD) is verdict
+
+
+def test_a_folder_of_unknown_content_is_kept_unless_it_is_empty():
+    of_old_image = replace(FOLDER, evidence=None)
+    for topics in (described(), StrayTopics({})):
+        assert judge_stray_folder(of_old_image, topics, NO_HOLD) is StrayVerdict.OLD_IMAGE
+        assert judge_stray_folder(replace(of_old_image, size_bytes=0), topics, NO_HOLD) is StrayVerdict.DELETE
+    damaged = replace(FOLDER, evidence=StrayEvidence(None, topic_deleted=False))
+    assert judge_stray_folder(damaged, described(), NO_HOLD) is StrayVerdict.UNREADABLE
+
+
+@pytest.mark.parametrize("held", [HeldNames(names={"orders"}), HeldNames(ids={"id"})])
+def test_a_hold_keeps_a_folder_whatever_the_evidence(held):
+    assert judge_stray_folder(FOLDER, described(), held) is StrayVerdict.HELD
+    assert judge_stray_folder(OF_DELETED_TOPIC, StrayTopics({}), held) is StrayVerdict.HELD
+
+
+def test_a_folder_without_an_id_is_compared_with_the_present_topic_of_its_name():
+    assert judge_stray_folder(replace(FOLDER, topic_id=""), described(), NO_HOLD) is StrayVerdict.COMPARING
+
+
+def test_a_folder_with_a_shortened_name_is_found_by_its_id():
+    assert judge_stray_folder(SHORTENED, described(LONG), NO_HOLD) is StrayVerdict.COMPARING
+    assert judge_stray_folder(SHORTENED, StrayTopics({}, unanswered={LONG}), NO_HOLD) is StrayVerdict.UNKNOWN
     assert judge_stray_folder(SHORTENED, described(LONG), HeldNames(names={LONG})) is StrayVerdict.HELD
-
-
-def test_after_an_unclean_election_a_folder_stays_while_the_spec_lists_its_partition():
-    allowed = UncleanElection(topic="orders", partition=0, reason="the zone is lost")
-    assert judge_stray_folder(FOLDER, described(), NO_HOLD, [allowed]) is StrayVerdict.UNCLEAN_ELECTION
-    other = allowed.model_copy(update={"partition": 1})
-    assert judge_stray_folder(FOLDER, described(), NO_HOLD, [other]) is StrayVerdict.DELETE
 
 
 def test_the_report_has_the_size_and_the_reason_for_each_topic():

@@ -1,0 +1,112 @@
+"""Asks Kafka for what decides on stray folders: their topics, and the live batch at each folder's last offset."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.requests import chunks
+from sluice.kafka.admin.samples import ANSWER_BYTES
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replicas.stray_folders import (
+    HeldNames,
+    StrayBatch,
+    StrayFolder,
+    StrayTopics,
+    StrayVerdict,
+    judge_live_batch,
+    judge_stray_folder,
+)
+
+_TOPICS_AT_ONCE: Final = 200
+"""Topics that are described together, which limits the memory for a broker that returns with thousands."""
+_ROUNDS: Final = 8
+"""The rounds of Fetch requests in one check. Each asks for about `ANSWER_BYTES` from all leaders together."""
+
+
+class _Comparison(NamedTuple):
+    folder: StrayFolder
+    place: TopicPartition
+    last: StrayBatch
+
+
+async def judge_stray_folders(
+    admin: KafkaAdmin, folders: Sequence[StrayFolder], held: HeldNames, not_continued: Collection[StrayFolder]
+) -> Mapping[StrayFolder, StrayVerdict]:
+    """Decide on folders by fresh answers of Kafka. ``not_continued``: the folders that an earlier check has compared.
+
+    Folders remain `StrayVerdict.COMPARING` only if this check has decided on others, so that a series of checks ends.
+    """
+    verdicts: dict[StrayFolder, StrayVerdict] = {}
+    for folder in folders:
+        if held.cover(folder):
+            verdicts[folder] = StrayVerdict.HELD
+        elif folder in not_continued:
+            verdicts[folder] = StrayVerdict.NOT_CONTINUED
+    rounds = 0
+    has_decided = False
+    async for group, topics in _describe_topics(admin, [folder for folder in folders if folder not in verdicts]):
+        verdicts |= {folder: judge_stray_folder(folder, topics, held) for folder in group}
+        while rounds < _ROUNDS and (comparisons := _choose_round(group, verdicts, topics)):
+            rounds += 1
+            compared = await _compare(admin, comparisons, topics)
+            has_decided |= any(verdict is not StrayVerdict.UNKNOWN for verdict in compared.values())
+            verdicts |= compared
+    if not has_decided:
+        verdicts |= {one: StrayVerdict.UNKNOWN for one in folders if verdicts[one] is StrayVerdict.COMPARING}
+    return verdicts
+
+
+async def _describe_topics(
+    admin: KafkaAdmin, folders: Sequence[StrayFolder]
+) -> AsyncIterator[tuple[list[StrayFolder], StrayTopics]]:
+    """Groups of folders, each with its topics. A folder with a shortened name may belong to any topic."""
+    by_topic: dict[str, list[StrayFolder]] = {}
+    for folder in folders:
+        if not folder.is_shortened:
+            by_topic.setdefault(folder.topic, []).append(folder)
+    for names in chunks(sorted(by_topic), _TOPICS_AT_ONCE):
+        answers = await admin.each_topic(names)
+        yield [folder for name in names for folder in by_topic[name]], StrayTopics(answers.found, answers.errors.keys())
+    if shortened := [folder for folder in folders if folder.is_shortened]:
+        answers = await admin.each_topic()
+        yield shortened, StrayTopics(answers.found, answers.errors.keys())
+
+
+def _choose_round(
+    folders: Sequence[StrayFolder], verdicts: Mapping[StrayFolder, StrayVerdict], topics: StrayTopics
+) -> list[_Comparison]:
+    """The next folders to compare. A request can ask for only one offset of a partition."""
+    chosen: dict[TopicPartition, _Comparison] = {}
+    size = 0
+    for folder in folders:
+        topic = topics.find_topic(folder)
+        last = folder.evidence.last_batch if folder.evidence else None
+        if verdicts[folder] is not StrayVerdict.COMPARING or topic is None or last is None:
+            continue
+        place = TopicPartition(topic.name, folder.partition)
+        fits = not chosen or size + last.size_bytes <= ANSWER_BYTES
+        if fits and place not in chosen:
+            chosen[place] = _Comparison(folder, place, last)
+            size += last.size_bytes
+    return list(chosen.values())
+
+
+async def _compare(
+    admin: KafkaAdmin, comparisons: Sequence[_Comparison], topics: StrayTopics
+) -> dict[StrayFolder, StrayVerdict]:
+    """Fetch as many bytes as each folder's last batch has. Kafka may return nothing in place of a larger batch."""
+    wanted = {one.place: (one.last.last_offset, one.last.size_bytes) for one in comparisons}
+    answers = await admin.each_sample(wanted, topics.described, committed=False)
+    verdicts = {}
+    for folder, place, last in comparisons:
+        sample = answers.found.get(place)
+        error = answers.errors.get(place)
+        if sample is not None and (sample.batches or not sample.crowded):
+            verdicts[folder] = judge_live_batch(last, sample.batches)
+        elif error is not None and error.code == "OFFSET_OUT_OF_RANGE":
+            verdicts[folder] = StrayVerdict.NOT_CONTINUED
+        else:
+            verdicts[folder] = StrayVerdict.UNKNOWN
+    return verdicts
