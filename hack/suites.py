@@ -192,6 +192,7 @@ SUITES: Final = (
                 "support/test_processes.py",
                 "support/test_supervisor.py",
                 "support/test_supervisor_disk.py",
+                "support/test_supervisor_evidence.py",
                 "support/test_supervisor_log_levels.py",
                 "support/test_supervisor_strays.py",
             ),
@@ -204,7 +205,7 @@ SUITES: Final = (
             ),
         ),
         sources=(
-            *_package("*/failover*", "kafka/broker_fencing.py", "*/stray_folders.py", "kafka/supervisors.py"),
+            *_package("*/failover*", "kafka/broker_fencing.py", "*/stray_*.py", "kafka/supervisors.py"),
             *_package("*/log_levels.py", "*/volume_growth.py"),
             "broker_image/*",
             "e2e/chaos/*",
