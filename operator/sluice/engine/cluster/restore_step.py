@@ -1,6 +1,6 @@
 """The restore of a cluster, as a step of its reconciliation: its status and Events.
 
-`sluice.plan.restore.state_machine` has the table of states, and `sluice.engine.restore.actions` the steps in Kafka.
+`sluice.plan.restore.state_machine` has the table of states, and `restore_or_standby` the step for each action.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from sluice.api.reasons import Reason
 from sluice.api.restore import ENDED_PHASES, RestorePhase, RestoreStatus
 from sluice.api.standby import StandbyState
 from sluice.archive.errors import ArchiveError
-from sluice.engine.restore.actions import RestoreActions
+from sluice.engine.cluster.restore_or_standby import RestoreOrStandby
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.loop import explain_error, log_failure
@@ -79,7 +79,7 @@ class ClusterRestores:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._actions = RestoreActions(context)
+        self._actions = RestoreOrStandby(context)
         self._whole: dict[Key, tuple[str, str | None]] = {}
         """UID and Kafka id of the clusters without ``restoreFrom`` whose Kafka has shown no unfinished restore."""
 
@@ -105,7 +105,7 @@ class ClusterRestores:
     async def withdraw_unused_key(self, cluster: Cluster) -> None:
         """Delete the root key of workers that have failed. This is for reconciliations that don't reach Kafka."""
         if cluster.status.restore is not None and cluster.status.restore.phase is RestorePhase.RUNNING:
-            await self._actions.withdraw_unused_key(cluster)
+            await self._actions.restores.withdraw_unused_key(cluster)
 
     async def advance(
         self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, is_ready: bool
@@ -196,12 +196,12 @@ class ClusterRestores:
         """Add the error of a step to ``restore``, and withdraw the root key if no worker uses it."""
         reason, message = _explain_error(error)
         stalled = isinstance(error, UserError | KafkaRefusedError | ArchiveError) and reason not in _PASSING
-        record = self._actions.forget_record(cluster.key)
+        record = self._actions.restores.forget_record(cluster.key)
         restore = self._actions.standbys.note_error(cluster.key, error) or restore
         was_running = restore is not None and restore.phase is RestorePhase.RUNNING
         # Workers that have yet to start keep the key, because the next reconciliation would only create it again.
         if (record is not None or was_running) and reason is not Reason.WORKERS_NOT_STARTED:
-            await self._actions.withdraw_unused_key(cluster)
+            await self._actions.restores.withdraw_unused_key(cluster)
         if record is not None:
             if not was_running:  # the status is behind the record in Kafka
                 restore = record.status

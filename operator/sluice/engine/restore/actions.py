@@ -1,4 +1,4 @@
-"""The steps of a restore in Kafka, one for each action of the table in `sluice.plan.restore.state_machine`.
+"""The steps of a restore in Kafka, for the actions of the table in `sluice.plan.restore.state_machine`.
 
 Kafka has the record of the restore, and the status only shows it. The operator may die after any write.
 """
@@ -29,7 +29,6 @@ from sluice.engine.restore.worker_setup import RestoreWorkers
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.standby.reconciler import Standbys
 from sluice.engine.workers.jobs import find_worker_job
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreRecords, RestoreStage
@@ -38,10 +37,7 @@ from sluice.plan.restore.progress import Positions
 from sluice.plan.restore.state_machine import (
     RestoreAction,
     RestoreState,
-    find_restore_wish,
     find_state_of_copy,
-    find_state_without_record,
-    next_restore_action,
 )
 from sluice.plan.restore.status_messages import RestoreReport, RestoreSample
 from sluice.plan.text import join_some, name_items
@@ -63,7 +59,12 @@ class _KnownRestore:
     had_room_at: datetime | None = None
 
 
-_Step = Callable[[RestorePass], Awaitable[RestoreState | RestoreReport]]
+RestoreStep = Callable[[RestorePass], Awaitable[RestoreState | RestoreReport]]
+
+
+def report_unstarted(status: RestoreStatus) -> RestoreReport:
+    """The report on a restore or a standby whose plan was refused, or is waiting for somebody."""
+    return RestoreReport(status, is_blocked=status.phase is RestorePhase.PENDING)
 
 
 class RestoreActions:
@@ -72,31 +73,25 @@ class RestoreActions:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._workers = RestoreWorkers(context)
-        self.standbys = Standbys(context)
         self._idle_positions = IdlePositionKeeper()
         self._known: dict[Key, _KnownRestore] = {}
-        self._steps: Mapping[RestoreAction, _Step] = {
-            RestoreAction.READ_RECORD: self._read_record,
+        self.steps: Mapping[RestoreAction, RestoreStep] = {
             RestoreAction.RESERVE: self._reserve,
             RestoreAction.WITHDRAW: self._withdraw,
-            RestoreAction.PLAN: self._plan,
             RestoreAction.BEGIN: self._begin,
             RestoreAction.READ_POSITIONS: self._read_positions,
             RestoreAction.COPY: self._copy,
             RestoreAction.COMPLETE: partial(self._end, is_abandoned=False),
             RestoreAction.ABANDON: partial(self._end, is_abandoned=True),
-            RestoreAction.FOLLOW: self._follow,
-            RestoreAction.ABANDON_STANDBY: self._abandon_standby,
             RestoreAction.SHOW_LOST: self._show_lost,
-            RestoreAction.SHOW_RESULT: self._show_result,
         }
+        """The steps for the actions that don't depend on whether the cluster is a standby."""
 
     def forget(self, key: Key) -> None:
         """Drop what is remembered of a cluster's restore."""
         self._known.pop(key, None)
         self._workers.forget(key)
         self._idle_positions.forget(key)
-        self.standbys.forget(key)
 
     def forget_record(self, key: Key) -> RestoreRecord | None:
         """Have the record read again, as after any error. Returns it, if the restore has begun."""
@@ -107,28 +102,23 @@ class RestoreActions:
         """Delete the workers' copy of the root key if they have ended, as after any error."""
         await self._workers.withdraw_unused_key(cluster)
 
-    async def advance(self, current: RestorePass, state: RestoreState) -> RestoreReport:
-        """Take all steps that are possible now, from the ``state`` that the status has."""
-        wish = find_restore_wish(current.cluster.spec)
-        while isinstance(result := await self._steps[next_restore_action(state, wish)](current), RestoreState):
-            state = result
-        return result
-
-    async def _read_record(self, current: RestorePass) -> RestoreState:
+    def recall_state(self, current: RestorePass) -> RestoreState | None:
+        """The state by the record that is remembered for this Kafka. None: the record has to be read."""
         known = self._known.get(current.cluster.key)
         if known is not None and known.record.plan.kafka_id == current.kafka_id:
             return _STATES[known.record.stage]
         self._known.pop(current.cluster.key, None)
-        if self.standbys.is_known(current):
-            return RestoreState.STANDBY
+        return None
+
+    async def read_record(self, current: RestorePass) -> RestoreState | None:
+        """The state by the record in Kafka. None: there is no record."""
         if (record := await RestoreRecords(current.admin, self._context.fence).read()) is None:
-            if await self.standbys.read_record(current):
-                return RestoreState.STANDBY
-            return find_state_without_record(current.cluster.status.restore)
+            return None
         self._known[current.cluster.key] = _KnownRestore(record)
         return _STATES[record.stage]
 
-    async def _write_record(self, current: RestorePass, record: RestoreRecord) -> RestoreState:
+    async def write_record(self, current: RestorePass, record: RestoreRecord) -> RestoreState:
+        """Store the record in Kafka, and return the state that follows from it."""
         await RestoreRecords(current.admin, self._context.fence).write(record)
         self._known[current.cluster.key] = _KnownRestore(record)
         return _STATES[record.stage]
@@ -141,24 +131,19 @@ class RestoreActions:
         return RestoreReport(RestoreStatus(phase=RestorePhase.PENDING, kafka_id=current.kafka_id, message=message))
 
     async def _withdraw(self, current: RestorePass) -> RestoreReport:
-        await self._remove_former_workers(current)
+        await self.remove_previous_workers(current)
         return RestoreReport(None)
 
-    async def _plan(self, current: RestorePass) -> RestoreState | RestoreReport:
-        await self._remove_former_workers(current)
-        if not current.is_ready:
-            return RestoreReport(current.cluster.status.restore)
-        spec = current.restore_from
-        planned = await self.standbys.start(current) if spec.follow else await plan_restore(current, spec)
-        if planned is None:
-            return RestoreState.STANDBY
+    async def freeze_plan(self, current: RestorePass) -> RestoreState | RestoreReport:
+        """Plan the restore and store the plan, unless it is refused or has to wait."""
+        planned = await plan_restore(current, current.restore_from)
         if isinstance(planned, RestoreStatus):
-            return RestoreReport(planned, is_blocked=planned.phase is RestorePhase.PENDING)
+            return report_unstarted(planned)
         await require_unchanged(self._context, current.cluster)
         report_broken_glass(self._context, current.cluster, planned.status.approval)
-        return await self._write_record(current, planned)
+        return await self.write_record(current, planned)
 
-    async def _remove_former_workers(self, current: RestorePass) -> None:
+    async def remove_previous_workers(self, current: RestorePass) -> None:
         """Take the root key from the workers of a restore whose record was deleted to begin again."""
         if (before := current.cluster.status.restore) is not None and before.phase is RestorePhase.RUNNING:
             await self._workers.pause(current)
@@ -168,7 +153,7 @@ class RestoreActions:
         topic_ids = await create_targets(current, record.plan)
         await audit_restore_start(current, record)
         await self._workers.commit_starts(current, record.plan)
-        return await self._write_record(current, replace(record, stage=RestoreStage.COPYING, topic_ids=topic_ids))
+        return await self.write_record(current, replace(record, stage=RestoreStage.COPYING, topic_ids=topic_ids))
 
     async def _read_positions(self, current: RestorePass) -> RestoreState:
         known = self._known[current.cluster.key]
@@ -223,14 +208,7 @@ class RestoreActions:
             record.status, record.plan, positions, warnings, now, is_abandoned=is_abandoned
         )
         await audit_restore_end(current, record, result)
-        return await self._write_record(current, replace(record, stage=RestoreStage.ENDED, status=result))
-
-    async def _follow(self, current: RestorePass) -> RestoreState | RestoreReport:
-        result = await self.standbys.advance(current)
-        return result if isinstance(result, RestoreReport) else await self._write_record(current, result)
-
-    async def _abandon_standby(self, current: RestorePass) -> RestoreState:
-        return await self._write_record(current, await self.standbys.abandon(current))
+        return await self.write_record(current, replace(record, stage=RestoreStage.ENDED, status=result))
 
     async def _show_lost(self, current: RestorePass) -> RestoreReport:
         known = self._known[current.cluster.key]
@@ -241,7 +219,7 @@ class RestoreActions:
             " could restore records twice"
         )
 
-    async def _show_result(self, current: RestorePass) -> RestoreReport:
+    def report_result(self, current: RestorePass) -> RestoreReport:
+        """The report on a restore that has ended."""
         result = self._known[current.cluster.key].record.status
-        self.forget(current.cluster.key)
         return RestoreReport(result.model_copy(update={"kafka_id": current.kafka_id}))

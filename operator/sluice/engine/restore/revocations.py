@@ -1,4 +1,4 @@
-"""Carries out the primary's revocations on a standby.
+"""Carries out the original cluster's revocations on a restored cluster or a standby.
 
 A revocation ends all of the user's logins here too, because their credentials may be copies of the primary's, or may
 have leaked together with them. The User reconciler then issues a new login. The audit entry is written last, and keeps

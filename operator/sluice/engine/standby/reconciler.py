@@ -1,4 +1,4 @@
-"""The reconciliation of a standby, which `sluice.engine.restore.actions` calls until the standby has ended.
+"""The reconciliation of a standby, which is a step of its cluster's reconciliation until the standby has ended.
 
 Each reconciliation first follows the archive, and then takes the possible steps of a promotion. Three stores decide
 what happens: the standby's record in Kafka, the workers' positions, and the agreement in the bucket. The status only
