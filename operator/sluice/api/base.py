@@ -84,15 +84,17 @@ def problems(error: ValidationError) -> list[str]:
     ]
 
 
-def cel(rule: str, message: str, *, field_path: str | None = None) -> JsonDict:
+def cel(rule: str, message: str, *, field_path: str | None = None, message_expression: str | None = None) -> JsonDict:
     """One CEL validation rule of a CRD schema (KEP-2876): the API server evaluates it at admission.
 
     ``rule`` sees the part as ``self`` and, in a transition rule, its former state as ``oldSelf``; ``message`` says
-    what to do.
+    what to do. ``message_expression`` is CEL for a more exact message, which replaces ``message`` in a rejection.
     """
     validation: JsonDict = {"rule": rule, "message": message}
     if field_path:
         validation["fieldPath"] = field_path
+    if message_expression:
+        validation["messageExpression"] = message_expression
     return validation
 
 

@@ -47,6 +47,10 @@ QUORUM_TIMEOUTS: Final[tuple[str, ...]] = (
 )
 """Exceptions from `OWNED_PREFIXES`. Sluice shortens these timeouts, and controllers with slow disks need longer ones."""
 
+_OWNED_ADVICE: Final = (
+    " (use the dedicated fields for listeners, storage, racks and authentication; to accept the loss of a "
+    "partition's records, use failover.uncleanElection)"
+)
 OWNED_MESSAGE: Final = (
     "config contains a setting that Sluice manages itself: remove "
     + ", ".join(OWNED_KEYS)
@@ -54,11 +58,9 @@ OWNED_MESSAGE: Final = (
     + ", ".join(OWNED_PREFIXES)
     + ", except "
     + " and ".join(QUORUM_TIMEOUTS)
-    + (
-        " (use the dedicated fields for listeners, storage, racks and authentication; to accept the loss of a "
-        "partition's records, use failover.uncleanElection)"
-    )
+    + _OWNED_ADVICE
 )
+"""The rule as the reference describes it. A rejection has the text of `owned_message_expression`."""
 
 RETENTION_TIMES: Final[Mapping[str, int]] = {
     "log.retention.ms": 1,
@@ -82,7 +84,20 @@ def may_set(key: str) -> bool:
 
 def owned_rule() -> str:
     """The check of :func:`is_owned` as a CEL rule on the map of configurations."""
+    return f"self.all(k, {_format_is_allowed()})"
+
+
+def owned_message_expression() -> str:
+    """A CEL expression for the message of `owned_rule`, which identifies one of the keys that break the rule.
+
+    The API server can't limit the cost of joining all these keys, and would reject the CRD.
+    """
+    message = f'"config contains a setting that Sluice manages itself: remove " + k + "{_OWNED_ADVICE}"'
+    return f"self.filter(k, !({_format_is_allowed()})).map(k, {message})[0]"
+
+
+def _format_is_allowed() -> str:
     keys = ", ".join(f"'{key}'" for key in OWNED_KEYS)
     prefixes = " && ".join(f"!k.startsWith('{prefix}')" for prefix in OWNED_PREFIXES)
     allowed = ", ".join(f"'{key}'" for key in QUORUM_TIMEOUTS)
-    return f"self.all(k, k in [{allowed}] || !(k in [{keys}]) && {prefixes})"
+    return f"k in [{allowed}] || !(k in [{keys}]) && {prefixes}"

@@ -18,7 +18,7 @@ from sluice.api.base import (
     omit_default,
     rules,
 )
-from sluice.api.broker_config import OWNED_MESSAGE, RETENTION_DEFAULTS, owned_rule
+from sluice.api.broker_config import OWNED_MESSAGE, RETENTION_DEFAULTS, owned_message_expression, owned_rule
 from sluice.api.capabilities import CapabilityStatus
 from sluice.api.certificates import KeysStatus
 from sluice.api.choices import Role as Role
@@ -189,7 +189,12 @@ class MessagingClusterSpec(Model):
     config: dict[str, ConfigValue] = Field(
         default_factory=dict,
         max_length=MAX_CONFIGS,
-        json_schema_extra={"x-kubernetes-validations": [*CONFIG_KEYS, cel(owned_rule(), OWNED_MESSAGE)]},
+        json_schema_extra={
+            "x-kubernetes-validations": [
+                *CONFIG_KEYS,
+                cel(owned_rule(), OWNED_MESSAGE, message_expression=owned_message_expression()),
+            ]
+        },
         description="Broker configuration as in Kafka's documentation, with strings as values. Sluice applies dynamic "
         "settings without a restart, and other settings with a rolling restart. (`log.retention.hours` "
         "and `.minutes` are set as `log.retention.ms`, which is dynamic.)",

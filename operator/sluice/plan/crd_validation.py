@@ -61,6 +61,12 @@ def _keeps_rule(rule: str, value: Any, old: Any) -> bool:
         return False
 
 
+def _format_message(rule: Body, value: Any) -> str:
+    if "messageExpression" not in rule:
+        return str(rule["message"])
+    return str(compile_rule(rule["messageExpression"])({"self": value, STEPS_LEFT: math.inf}))
+
+
 @cache
 def _load_schema(kind: str) -> tuple[Body, jsonschema_rs.Draft4Validator]:
     schema = crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
@@ -134,7 +140,7 @@ def _check_rules(schema: Body, value: Any, old: Any, path: FieldPath) -> Iterato
             is_about_change = "oldSelf" in rule["rule"]
             if (old is not None or not is_about_change) and not _keeps_rule(rule["rule"], now, before):
                 where = (*path, *rule.get("fieldPath", "").split(".")[1:])
-                yield FieldFault(where, rule["message"], now == before and not is_about_change)
+                yield FieldFault(where, _format_message(rule, now), now == before and not is_about_change)
     if isinstance(value, dict):
         for name, inner in value.items():
             yield from _check_rules(

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from sluice.api.choices import Delivery
+from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import MILLISECONDS, count_days, find_ambiguous_durations, milliseconds
 from sluice.api.objects import KINDS, OLDER_THAN_CRDS, Cluster, DeletedTopic, Resource
 from sluice.api.reading import read_what_is_known
@@ -20,6 +21,11 @@ from sluice.api.topic_settings import normalize_settings
 from sluice.api.user import AuthenticationType
 from sluice.plan.cluster.broker_config import dynamic_config
 from sluice.plan.cluster.listeners import listener_problem
+from sluice.plan.cluster.setting_names import (
+    describe_misplaced_settings,
+    find_misplaced_settings,
+    warn_of_unknown_settings,
+)
 from sluice.plan.group.dead_letters import find_own_topic_problem
 from sluice.plan.text import format_count
 from sluice.plan.topic.config_validation import find_doubtful_limits, find_faults
@@ -72,6 +78,7 @@ def find_spec_mistakes(
             _check_delivery(mistakes, body, accepted, cluster, brokers)
             mistakes.warnings += _find_misread_units(spec, before, "spec.{}")
         case "MessagingCluster":
+            _check_broker_config(mistakes, body, before)
             had = {class_.get("name"): class_ for class_ in _list_classes(before)}
             for class_ in _list_classes(spec):
                 where = f"{{}} of retention class {class_['name']}"
@@ -85,11 +92,13 @@ def find_spec_mistakes(
 
 
 def describe_stored_mistakes(resource: Resource[Any, Any]) -> Iterator[str]:
-    """Warnings for the condition ``Ready`` of any kind: fields that this release ignores, and ambiguous durations."""
+    """Warnings for the condition ``Ready`` of any kind: fields and settings without effect, and ambiguous durations."""
     if resource.unknown:
         yield f"{', '.join(f'spec.{name}' for name in resource.unknown)} has no effect: {OLDER_THAN_CRDS}"
     if resource.spec is not None:
         yield from find_ambiguous_durations(resource.spec)
+    if isinstance(resource.spec, MessagingClusterSpec) and (note := describe_misplaced_settings(resource.spec.config)):
+        yield note
 
 
 def explain_default_replicas(body: Part, old: Part | None, brokers: int | None) -> Iterator[str]:
@@ -117,6 +126,15 @@ def _check_config(mistakes: SpecMistakes, spec: Part, accepted: Iterable[Part], 
         is_new = (fault.name, config[fault.name]) not in stored
         mistakes.add(f"spec.config: {fault.sentence}{doubt}", refuses=is_certain and is_new)
     mistakes.warnings += [f"spec.config: {sentence}" for sentence in find_doubtful_limits(config)]
+
+
+def _check_broker_config(mistakes: SpecMistakes, body: Part, before: Part) -> None:
+    config = (body.get("spec") or {}).get("config") or {}
+    stored = before.get("config") or {}
+    for name, sentence in find_misplaced_settings(config).items():
+        is_unchanged = name in stored and str(stored[name]) == str(config[name])
+        mistakes.add(sentence, refuses=not is_unchanged)
+    mistakes.warnings += warn_of_unknown_settings(body)
 
 
 def _check_delivery(

@@ -1232,6 +1232,16 @@ spec:
                     ssl., zookeeper., except controller.quorum.election.timeout.ms and controller.quorum.fetch.timeout.ms
                     (use the dedicated fields for listeners, storage, racks and authentication; to accept the loss of a partition''s
                     records, use failover.uncleanElection)'
+                  messageExpression: 'self.filter(k, !(k in [''controller.quorum.election.timeout.ms'', ''controller.quorum.fetch.timeout.ms'']
+                    || !(k in [''advertised.listeners'', ''allow.everyone.if.no.acl.found'', ''authorizer.class.name'', ''auto.include.jmx.reporter'',
+                    ''broker.id'', ''broker.rack'', ''cluster.id'', ''early.start.listeners'', ''kafka.metrics.reporters'',
+                    ''listeners'', ''log.dir'', ''log.dirs'', ''metadata.log.dir'', ''metric.reporters'', ''node.id'', ''principal.builder.class'',
+                    ''process.roles'', ''security.inter.broker.protocol'', ''security.providers'', ''super.users'', ''unclean.leader.election.enable''])
+                    && !k.startsWith(''controller.'') && !k.startsWith(''inter.broker.'') && !k.startsWith(''listener.'')
+                    && !k.startsWith(''prometheus.metrics.reporter.'') && !k.startsWith(''sasl.'') && !k.startsWith(''ssl.'')
+                    && !k.startsWith(''zookeeper.''))).map(k, "config contains a setting that Sluice manages itself: remove
+                    " + k + " (use the dedicated fields for listeners, storage, racks and authentication; to accept the loss
+                    of a partition''s records, use failover.uncleanElection)")[0]'
                   rule: self.all(k, k in ['controller.quorum.election.timeout.ms', 'controller.quorum.fetch.timeout.ms'] ||
                     !(k in ['advertised.listeners', 'allow.everyone.if.no.acl.found', 'authorizer.class.name', 'auto.include.jmx.reporter',
                     'broker.id', 'broker.rack', 'cluster.id', 'early.start.listeners', 'kafka.metrics.reporters', 'listeners',

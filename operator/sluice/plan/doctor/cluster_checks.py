@@ -16,6 +16,7 @@ from sluice.api.placement import Transfer
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
 from sluice.plan.cluster.kafka_container_status import lacks_sidecars
+from sluice.plan.cluster.setting_names import find_misplaced_settings, warn_of_unknown_settings
 from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time, sort_findings
 from sluice.plan.doctor.node_requests import diagnose_node_requests
@@ -122,6 +123,7 @@ def _diagnose_resource(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFin
         yield from diagnose_object(facts.cluster, now)
         yield from diagnose_majority_down(facts.cluster)
         yield from diagnose_conflicts(facts.cluster)
+        yield from diagnose_setting_names(facts.cluster)
         yield from diagnose_node_requests(facts.cluster, now)
         yield from diagnose_imbalance(facts.cluster)
         yield from diagnose_quorum_zones(facts.cluster, facts.pods, facts.machines)
@@ -355,6 +357,17 @@ def diagnose_conflicts(cluster: Mapping[str, Any]) -> Iterator[DoctorFinding]:
     for sentence in sorted(known_conflicts(cluster)):
         then = f"kubectl -n {key.namespace} edit messagingclusters.sluice.dev {key.name}"
         yield DoctorFinding(Severity.WARNING, key, "ContradictorySettings", sentence, "nothing yet", then)
+
+
+def diagnose_setting_names(cluster: Mapping[str, Any]) -> Iterator[DoctorFinding]:
+    """Notes on the names in ``spec.config`` that aren't broker settings."""
+    key = key_of(cluster)
+    then = f"kubectl -n {key.namespace} edit messagingclusters.sluice.dev {key.name}"
+    blocks = "nothing, but the brokers run as if the setting weren't there"
+    for sentence in find_misplaced_settings((cluster.get("spec") or {}).get("config") or {}).values():
+        yield DoctorFinding(Severity.NOTE, key, "IgnoredSetting", sentence, blocks, then)
+    for sentence in warn_of_unknown_settings(cluster):
+        yield DoctorFinding(Severity.NOTE, key, "UnknownSetting", sentence, "nothing", then)
 
 
 def _last_down_time(down: list[Mapping[str, Any]]) -> datetime | None:
