@@ -6,7 +6,8 @@ import base64
 import hashlib
 import json
 import secrets
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -27,13 +28,15 @@ from confluent_kafka.admin import (
 from e2e.support import archives, kafka, objects
 from e2e.support.checker import by_partition, check
 from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment, load_command, run
+from e2e.support.environment import SYSTEM_NAMESPACE, Environment, load_command, run
 from e2e.support.kubectl import SCRIPTS, Body, Kubectl, condition
 from e2e.support.object_store import DeployedS3
-from e2e.support.releases import FIRST, RELEASES, SECOND, THIRD, Release, is_known, release
+from e2e.support.releases import FIRST, FOURTH, SECOND, THIRD, Release, is_known, release
 from e2e.support.replays import completed, copied, workers
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice import __version__
+from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
+from sluice.plan.cluster.broker_config import DATA_FOLDER
 from tests.integration.support.holds import tried
 
 pytestmark = pytest.mark.alone
@@ -43,6 +46,8 @@ RECORDS: Final = 6_000
 """A millisecond apart."""
 SLOWLY: Final = {"original": {"factor": 0.01}}
 """In the rhythm of the source, which takes ten minutes."""
+PAYMENTS: Final = 100
+"""Records that a standby copies from each release."""
 START: Final = 1_357_000_000_000
 KINDS: Final = {
     "MessagingCluster": ("shop",),
@@ -55,15 +60,25 @@ EVERYTHING: Final = AclBindingFilter(
 )
 
 
+def load_release(commit: str) -> Release:
+    """Build a release's images, and load them onto the Kubernetes nodes."""
+    if not is_known(commit):
+        pytest.skip(f"this checkout doesn't have commit {commit}: git fetch --unshallow")
+    built = release(commit)
+    run(load_command(*built.archives))
+    return built
+
+
 @pytest.fixture(scope="module")
 def releases(environment: Environment) -> dict[str, Release]:
-    """Earlier releases by commit, whose images the nodes have. They are built while other scenarios still run."""
-    if not is_known(FIRST):
-        pytest.skip(f"this checkout doesn't have commit {FIRST}: git fetch --unshallow")
-    found = {commit: release(commit) for commit in RELEASES}
-    for each in found.values():
-        run(load_command(*each.archives))
-    return found
+    """The three releases that share a broker image, by commit. They are built while other scenarios still run."""
+    return {commit: load_release(commit) for commit in (FIRST, SECOND, THIRD)}
+
+
+@pytest.fixture(scope="module")
+def fourth_release(environment: Environment) -> Release:
+    """Release 0.4.0, which has its own broker image, so that its scenario needs no other release."""
+    return load_release(FOURTH)
 
 
 @pytest.fixture
@@ -78,7 +93,9 @@ def chart_values(space: Kubectl) -> dict[str, Any]:
     return {"watchNamespaces": [space.namespace], "replays": {"credentialsSeconds": 3600}}
 
 
-def create_shop(environment: Environment, space: Kubectl, earlier: Release, **spec: Any) -> KafkaCluster:
+def create_shop(
+    environment: Environment, space: Kubectl, earlier: Release, pace: Body = SLOWLY, **spec: Any
+) -> KafkaCluster:
     """Install an earlier release, and create a cluster with everything in it, and a replay that copies slowly."""
     environment.install({**chart_values(space), **earlier.values}, chart=earlier.chart)
     space.apply(
@@ -95,7 +112,7 @@ def create_shop(environment: Environment, space: Kubectl, earlier: Release, **sp
     cluster = KafkaCluster(space, "shop", "clerk")
     cluster.produce("orders", numbered(RECORDS, timestamp=START))
     assert kafka.consume_as_group(cluster.client(), "readers", "orders", 50) == 50
-    space.apply(objects.replay("again", OWN, "orders", "copies", pace=SLOWLY))
+    space.apply(objects.replay("again", OWN, "orders", "copies", pace=pace))
     space.wait("replayjob", "again", lambda body: copied(body) > 0)
     return cluster
 
@@ -155,22 +172,30 @@ def _wait_ready(space: Kubectl) -> None:
             space.wait_ready(f"{kind.lower()}.sluice.dev", name)
 
 
-def upgrade_roll_back_and_upgrade(operator: Environment, shop: KafkaCluster, clients: Sequence[kafka.Config]) -> None:
+def upgrade_roll_back_and_upgrade(
+    operator: Environment,
+    shop: KafkaCluster,
+    clients: Sequence[kafka.Config],
+    after_each: Callable[[], None] = lambda: None,
+) -> None:
     """No pod restarts, Kafka stays as it is, and the replay copies each record once."""
     space = shop.space
     pods, in_kafka = list_pods(space), describe_kafka(clients[0])
+    [broker_tags] = [list_tags(pod) for pod in shop.pods()]
+    assert __version__ not in broker_tags
 
     upgrade = partial(operator.install, chart_values(space))
     for change in (upgrade, operator.roll_back, upgrade):
         change()
         wait_for_operator(operator, space, clients)
+        after_each()
         assert list_pods(space) == pods
         assert describe_kafka(clients[0]) == in_kafka
 
     # The operator has a new image for the broker, and waits for somebody to choose a time.
     space.wait("messagingcluster", "shop", lambda body: "upgrade roll" in condition(body, "Ready").get("message", ""))
     assert list_pods(space) == pods
-    assert [list_tags(pod) for pod in shop.pods()] == [{"0.1.0"}]
+    assert [list_tags(pod) for pod in shop.pods()] == [broker_tags]
 
     space.run("patch", "replayjob", "again", "--type=merge", "--patch", json.dumps({"spec": {"pace": None}}))
     assert copied(completed(space, "again")) == RECORDS
@@ -235,8 +260,8 @@ def test_the_second_releases_snapshot_logins_hold_window_and_erasure_work_after_
     )
 
 
-def create_archive(space: Kubectl, s3: DeployedS3, key_file: Path) -> str:
-    """Archive the shop's orders into a new bucket, with a new root key in ``key_file``; return the archive's URL."""
+def create_archive(space: Kubectl, s3: DeployedS3, key_file: Path, topics: Body) -> str:
+    """Archive the shop's ``topics`` into a new bucket, with a new root key in ``key_file``; return its URL."""
     root_key, url = secrets.token_bytes(32), f"s3://{s3.create_bucket()}/main"
     key_file.write_bytes(base64.b64encode(root_key))
     space.run("create", "secret", "generic", "archive-root", f"--from-file=root.key={key_file}")
@@ -244,7 +269,7 @@ def create_archive(space: Kubectl, s3: DeployedS3, key_file: Path) -> str:
     space.run("create", "secret", "generic", "bucket", *(f"--from-literal={key}" for key in keys))
     spec = {
         "clusterRef": OWN,
-        "topics": {"names": ["orders"]},
+        "topics": topics,
         "storage": {"url": url, "endpoint": s3.pod_endpoint, "region": s3.region, "secretName": "bucket"},
         "encryption": {"secretName": "archive-root", "confirmedCopy": hashlib.sha256(root_key).hexdigest()[:16]},
         "keep": "400d",
@@ -290,7 +315,7 @@ def test_the_third_releases_archive_goes_on_and_its_running_restore_completes_af
 ) -> None:
     shop, spare = create_shop(operator, space, releases[THIRD]), KafkaCluster(space, "spare", "inspector")
     with refuse_second_restore_worker(space):
-        url = create_archive(space, s3, tmp_path / "root.key")
+        url = create_archive(space, s3, tmp_path / "root.key", {"names": ["orders"]})
         archives.wait_for_restore_point(operator, space, "main")
         source = {"archive": {"name": "main"}, "parallelism": 2}
         space.apply(objects.cluster("spare", host=operator.node_address, restoreFrom=source))
@@ -323,3 +348,102 @@ def test_the_third_releases_archive_goes_on_and_its_running_restore_completes_af
     assert kafka.committed_offsets(spare.client(), "readers") == kafka.committed_offsets(shop.client(), "readers")
     for pod in (*shop.pods(), *spare.pods()):
         assert (pod["metadata"]["uid"], count_restarts(pod)) == pods[pod["metadata"]["name"]]
+
+
+def get_standby(cluster: Body | None) -> Body:
+    return get_restore(cluster).get("standby", {})
+
+
+def is_following(cluster: Body | None) -> bool:
+    return get_standby(cluster).get("state") == "Following"
+
+
+def create_standby(environment: Environment, space: Kubectl) -> KafkaCluster:
+    """Create a cluster that follows the Archive ``main``, through an Archive of its own on the same bucket."""
+    spare = KafkaCluster(space, "spare", "inspector")
+    spec = space.get(archives.KIND, "main")["spec"] | {"clusterRef": {"name": spare.name}}
+    source = {"archive": {"name": "copy"}, "follow": True}
+    space.apply(
+        [
+            {"apiVersion": objects.API, "kind": "Archive", "metadata": {"name": "copy"}, "spec": spec},
+            objects.cluster(spare.name, host=environment.node_address, restoreFrom=source),
+            objects.user(spare.user, {"name": spare.name}),
+        ]
+    )
+    space.wait("messagingcluster", spare.name, is_following)
+    return spare
+
+
+def follow_new_payments(environment: Environment, shop: KafkaCluster, spare: KafkaCluster) -> None:
+    """Produce payments, and wait until workers of the release that is installed have copied them to the standby."""
+    space = spare.space
+    [name] = environment.operators()
+    installed = list_tags(environment.kubectl.within(SYSTEM_NAMESPACE).get("pod", name))
+
+    def has_only_new_workers() -> bool:
+        pods = space.list("pods", labels={"app.kubernetes.io/name": "sluice-restore"})
+        return bool(pods) and all(list_tags(pod) == installed for pod in pods)
+
+    wait_until(has_only_new_workers, f"the standby's workers run {installed}", every=1)
+    count = kafka.end_offsets(shop.client(), "payments")[0]
+    shop.produce("payments", numbered(PAYMENTS, start=count))
+    produced_at = time.time()
+    labels = {"namespace": space.namespace, "cluster": spare.name}
+    environment.wait_for_metric("sluice_standby_complete_until_timestamp_seconds", labels, lambda at: at > produced_at)
+    space.wait("messagingcluster", spare.name, is_following)
+
+
+def identify_standby(spare: KafkaCluster) -> dict[str, str]:
+    """The values that change if a standby starts again, loses its record or its offset map, or fills a topic again.
+
+    No User has ACLs on a standby, so the topics' ids are read from the broker's disk.
+    """
+    restore = get_restore(spare.body())
+    found = {"id": restore["standby"]["id"], "startTime": restore["startTime"]}
+    [pod] = spare.pods()
+    for topic in ("orders", "copies", "payments", RECORD_TOPIC, OFFSET_MAP_TOPIC):
+        file = f"{DATA_FOLDER}/{topic}-0/partition.metadata"
+        found[topic] = spare.space.run("exec", pod["metadata"]["name"], "--container=kafka", "--", "cat", file)
+        assert "topic_id" in found[topic]
+    return found
+
+
+@pytest.mark.timeout(2400)
+def test_the_fourth_releases_standby_keeps_following_and_takes_over_after_the_same_journey(
+    fourth_release: Release, s3: DeployedS3, space: Kubectl, operator: Environment, tmp_path: Path
+) -> None:
+    # The replay has to outlast the standby's start and its waits for restore points.
+    shop = create_shop(operator, space, fourth_release, pace={"recordsPerSecond": 2})
+    space.apply(objects.topic("payments", OWN))
+    space.wait_ready("topic", "payments")
+    shop.produce("payments", numbered(PAYMENTS))
+    create_archive(space, s3, tmp_path / "root.key", {"all": True})
+    archives.wait_for_restore_point(operator, space, "main")
+    spare = create_standby(operator, space)
+    follow_new_payments(operator, shop, spare)
+    identity = identify_standby(spare)
+
+    def check_standby() -> None:
+        follow_new_payments(operator, shop, spare)
+        assert identify_standby(spare) == identity
+
+    upgrade_roll_back_and_upgrade(operator, shop, [shop.client()], after_each=check_standby)
+
+    # The group stops among the payments that the earlier release copied, so only its part of the map has the offset.
+    consumed = PAYMENTS + PAYMENTS // 2
+    from_start = shop.client() | {"auto.offset.reset": "earliest"}
+    assert kafka.consume_as_group(from_start, "payers", "payments", consumed) == consumed
+    expected = {topic: by_partition(shop.read(topic)) for topic in ("orders", "copies", "payments")}
+    assert len(expected["payments"][0]) == 5 * PAYMENTS
+    space.wait(
+        "messagingcluster", "spare", lambda body: is_following(body) and not get_standby(body).get("switchoverBlockers")
+    )
+    assert identify_standby(spare) == identity
+    space.run("sluice", "standby", "switchover", "spare")
+
+    space.wait_ready("user.sluice.dev", "inspector")
+    for topic, records in expected.items():
+        check(by_partition(spare.read(topic)), records, "the operator was upgraded while the standby followed")
+    next_offset = spare.read("payments")[consumed].offset
+    assert next_offset > consumed, "the workers' transaction markers make the two clusters' offsets differ"
+    assert kafka.committed_offsets(spare.client(), "payers") == {("payments", 0): next_offset}

@@ -26,6 +26,8 @@ FOURTH: Final = "6dc17d0b"
 RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH)
 _REPORTED: Final = "0.1.0"
 """The version that the first three releases report."""
+_VERSIONS: Final = {FIRST: f"{_REPORTED}-{FIRST}", SECOND: f"{_REPORTED}-{SECOND}", THIRD: _REPORTED, FOURTH: "0.4.0"}
+"""The version with which each release's images are built."""
 _VERSION: Final = "operator/sluice/__init__.py"
 _CODECS: Final = {
     FIRST: ("replay/record_codec.c",),
@@ -68,11 +70,11 @@ def is_known(commit: str) -> bool:
 def release(commit: str) -> Release:
     """The release of a commit. Its images are built by its own tools, which takes minutes the first time.
 
-    The charts of all three releases name the same tag for the brokers, so the third one's image serves all of them.
+    The first three releases' charts name the same tag for the brokers, so the third one's image serves all three.
     """
     folder = ROOT / "build" / "releases" / commit
-    version = _REPORTED if commit == THIRD else f"{_REPORTED}-{commit}"
-    images = ("operator", "broker:default") if commit == THIRD else ("operator",)
+    version = _VERSIONS[commit]
+    images = ("operator",) if commit in (FIRST, SECOND) else ("operator", "broker:default")
     with locked(f"release-{commit}"):
         if not (folder / ".whole").exists():
             shutil.rmtree(folder, ignore_errors=True)
