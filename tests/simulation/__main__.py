@@ -16,7 +16,7 @@ from tests.simulation.themes import THEMES, TURNS
 def parse_arguments():
     parser = argparse.ArgumentParser(prog="python -m tests.simulation", description=__doc__)
     parser.add_argument(
-        "--theme", choices=THEMES, nargs="+", help="several are taken in turn; default: all but production"
+        "--theme", choices=THEMES, nargs="+", help="several are taken in turn; default: all but production and small"
     )
     parser.add_argument("--seed", type=int, nargs="+", default=[1], help="of the first history; or several")
     parser.add_argument("--histories", type=int, default=1, help="how many to draw from each seed on")

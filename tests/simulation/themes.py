@@ -34,6 +34,7 @@ from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.retention_episodes import RetentionEpisodes
 from tests.simulation.subjects.service import ServiceFaults
 from tests.simulation.subjects.shared import SHARED
+from tests.simulation.subjects.small_clusters import SMALL
 from tests.simulation.subjects.standby import STANDBY
 from tests.simulation.subjects.starts import STARTS
 from tests.simulation.subjects.tokens import Tokens
@@ -92,6 +93,7 @@ THEMES = {
     "shared": (ExternalCluster, Faults, GitOps, ReplayWorkers, *SHARED),
     "operations": OPERATIONS,
     "production": PRODUCTION,
+    "small": SMALL,
     "standby": STANDBY,
 }
 LENGTHS = {
@@ -109,14 +111,15 @@ LENGTHS = {
     "lifetimes": 5,
     "operations": 2,
     "production": 8,
+    "small": 3,
     "standby": 14,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
-_SHARES = {"shared": 6, "ages": 1, "archives": 1, "disasters": 1, "keys": 1, "production": 0, "standby": 4}
+_SHARES = {"shared": 6, "ages": 1, "archives": 1, "disasters": 1, "keys": 1, "production": 0, "small": 0, "standby": 4}
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 
-The theme ``production`` has a benchmark and seeds of its own. The theme ``standby`` is slow too, but its two operators
-can meet in the most ways.
+The theme ``production`` has a benchmark and seeds of its own, and ``small`` has only a few different histories. The
+theme ``standby`` is slow too, but its two operators can meet in the most ways.
 """
 TURNS = tuple(theme for theme in THEMES for _ in range(_SHARES.get(theme, 3)))
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors up to 7."""

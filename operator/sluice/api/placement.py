@@ -37,8 +37,9 @@ class Rebalance(Model):
         ge=1024,
         le=1024**4,
         description="Maximum rate at which each broker copies replicas that are moved or added, in bytes per second in "
-        "each direction. You can change it during a move. It must exceed the rate at which producers write "
-        "to the moving partitions, or the move never finishes.",
+        "each direction. You can change it during a move. Kafka also counts the new records that a leader "
+        "sends to each follower of a moving partition. A partition's move therefore finishes only if this rate exceeds "
+        "the partition's write rate multiplied by its replication factor.",
     )
     disk_limit_percent: int | None = Field(
         default=None,

@@ -21,7 +21,7 @@ from sluice.kafka.wire.fetch_loop import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
 from sluice.observability.tracing import note_change
 from sluice.plan.internal_topic_settings import IN_SYNC, UNCLEAN, count_in_sync, describe_risk, explain_refusal
-from sluice.plan.kafka_types import AclBinding, NewTopic, TopicDescription, TopicPartition
+from sluice.plan.kafka_types import AclBinding, Broker, NewTopic, TopicDescription, TopicPartition
 from sluice.plan.replicas.replication_factor import place_replicas
 from sluice.plan.required_kafka_requests import OWN_TOPICS
 
@@ -159,7 +159,18 @@ class InternalTopic:
         return problem is None
 
     async def _count_replicas(self) -> int:
-        return min(_REPLICAS, len((await self._admin.describe_cluster()).active_brokers))
+        return min(self._most_replicas, len((await self._admin.describe_cluster()).active_brokers))
+
+    @property
+    def _most_replicas(self) -> int:
+        """A replica more than the spec has brokers would keep a leaving broker from being removed."""
+        spec = self._admin.spec_brokers
+        return _REPLICAS if spec is None else min(_REPLICAS, spec.count)
+
+    async def _list_staying_brokers(self) -> list[Broker]:
+        spec = self._admin.spec_brokers
+        active = (await self._admin.describe_cluster()).active_brokers
+        return [broker for broker in active if spec is None or broker.id not in spec.leaving]
 
     async def _ask_to_create(
         self, copies: int, optional: Settings, *, validate_only: bool = False
@@ -179,14 +190,14 @@ class InternalTopic:
         partition = next(p for p in kept.topic.partitions if p.id == self._place.partition)
         copies = len(partition.replicas)
         problem = None
-        if copies < _REPLICAS:
-            brokers = (await self._admin.describe_cluster()).active_brokers
+        if copies < self._most_replicas:
+            brokers = await self._list_staying_brokers()
             if len(brokers) > copies:
                 self._fence()
-                moves = place_replicas(kept.topic.partitions, min(_REPLICAS, len(brokers)), brokers)
+                moves = place_replicas(kept.topic.partitions, min(self._most_replicas, len(brokers)), brokers)
                 results = await self._admin.reassign({TopicPartition(self.name, n): to for n, to in moves.items()})
                 problem = next(filter(None, results.values()), None)
-        elif kept.config.get(IN_SYNC) == "1" and len(partition.isr) == copies:
+        elif kept.config.get(IN_SYNC) == "1" and len(partition.isr) == copies and self._most_replicas == _REPLICAS:
             self._fence()
             changes = {self.name: {IN_SYNC: str(count_in_sync(copies))}}
             problem = (await self._admin.alter_topic_configs(changes)).get(self.name)

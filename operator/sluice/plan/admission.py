@@ -18,7 +18,7 @@ from pydantic import ValidationError
 
 from sluice.api.archive import ArchiveSpec
 from sluice.api.base import ClusterReference, Model, problems
-from sluice.api.cluster import MessagingClusterSpec, Role
+from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.objects import (
     KINDS,
     Body,
@@ -47,6 +47,7 @@ from sluice.plan.cluster.broker_config import list_replication_refusals
 from sluice.plan.cluster.identity import version_key
 from sluice.plan.cluster.logger_names import warn_of_log_levels
 from sluice.plan.cluster.removed_ids_admission import check_removed_ids
+from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.spec_conflicts import known_conflicts, warn_of_unapplied_fields
 from sluice.plan.cluster.volume_limits import warn_of_volume_limits
 from sluice.plan.cluster.volumes import quantity_bytes
@@ -120,7 +121,7 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
     if isinstance(spec, MessagingClusterSpec):
         refusals += _check_version(body, spec)
         if spec.node_pools is not None:
-            refusals += list_replication_refusals(spec.config, _brokers(spec))
+            refusals += list_replication_refusals(spec.config, count_spec_brokers(spec))
         refusals += list_window_errors(spec.maintenance_windows)
         refusals += [*_check_volume_sizes(old_body, spec), *refuse_own_namespace(body, old_body, spec)]
         refusals += check_removed_ids(body, old_body)[0]
@@ -203,12 +204,8 @@ def _drop_if_moved(body: Body, old_body: Body | None) -> Body | None:
 
 
 def broker_count(cluster: Cluster) -> int | None:
-    """Brokers that a cluster has, or will have by its spec; None if that isn't known yet (external clusters)."""
-    return max(_brokers(cluster.spec), cluster.status.brokers or 0) or None
-
-
-def _brokers(spec: MessagingClusterSpec) -> int:
-    return sum(pool.replicas for pool in spec.node_pools or () if Role.BROKER in pool.roles)
+    """The brokers in a cluster's spec, or those of an external cluster; None if that isn't known yet."""
+    return count_spec_brokers(cluster.spec) or cluster.status.brokers or None
 
 
 def _check_namespace(body: Body, spec: Model, view: ClusterView) -> Iterator[str]:

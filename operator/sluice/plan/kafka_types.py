@@ -188,6 +188,14 @@ class ConfigValue:
 
 
 @dataclass(frozen=True, slots=True)
+class SpecBrokers:
+    """The number of brokers in a cluster's spec, and the ids of the nodes that the spec no longer has."""
+
+    count: int
+    leaving: frozenset[int]
+
+
+@dataclass(frozen=True, slots=True)
 class NewTopic:
     """A topic to be made; Kafka places the replicas, spread over racks."""
 

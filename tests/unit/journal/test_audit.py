@@ -26,6 +26,7 @@ def fact(kind: AuditFact = AuditFact.STARTED, at: str = "1", distinct: str = "",
 class Admin:
     """A cluster whose audit topic has some configuration."""
 
+    spec_brokers = None
     settings = None
 
     def __init__(self, problem: KafkaError | None = None, **config: str) -> None:

@@ -2814,8 +2814,9 @@ spec:
                   bytesPerSecond:
                     default: 52428800
                     description: Maximum rate at which each broker copies replicas that are moved or added, in bytes per second
-                      in each direction. You can change it during a move. It must exceed the rate at which producers write
-                      to the moving partitions, or the move never finishes.
+                      in each direction. You can change it during a move. Kafka also counts the new records that a leader
+                      sends to each follower of a moving partition. A partition's move therefore finishes only if this rate
+                      exceeds the partition's write rate multiplied by its replication factor.
                     maximum: 1099511627776
                     minimum: 1024
                     type: integer

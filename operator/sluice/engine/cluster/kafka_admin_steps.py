@@ -83,7 +83,8 @@ class RunningKafka:
                 for change in votes.changes:
                     self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
                 view, quorum = replace(view, votes=votes), votes.quorum
-            config = await apply_dynamic_config(self._context, cluster, admin, observed.desired.brokers, serving)
+            brokers = observed.desired.count_brokers(cluster.spec)
+            config = await apply_dynamic_config(self._context, cluster, admin, brokers, serving)
             view = replace(view, rates=config.rates, problems=config.problems)
             view = replace(view, misconfigured=config.unverified, warnings=config.warnings, cordons=config.cordons)
             changing = observed.view.stale or observed.settling or (view.votes is not None and view.votes.waits)

@@ -228,7 +228,7 @@ class NodeBuilder:
     async def _files(self, node: Node, tls: Body, desired: DesiredNodes) -> statefulset.NodeFileSources:
         shared = broker_config.ClusterConfig(
             controllers=self._controllers(desired),
-            brokers=desired.brokers,
+            brokers=desired.count_brokers(self._cluster.spec),
             config=self._cluster.spec.config,
             logins=self._cluster.spec.keys is not None or self._identity.logins or bool(self._cluster.status.logins),
             tokens=broker_settings(self._cluster, read_token_keys(self._objects)),

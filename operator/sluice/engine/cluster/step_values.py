@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Final
 
 from sluice.api.certificates import NOUNS, KeysStatus, Subject
-from sluice.api.cluster import NodeStatus
+from sluice.api.cluster import MessagingClusterSpec, NodeStatus
 from sluice.api.failover import UncleanElectionRecord
 from sluice.api.node_requests import NodeDrain
 from sluice.api.placement import Transfer
@@ -24,6 +24,7 @@ from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.keys.rotations import Rotation
 from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, RestartNode
+from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, DeferRestarts, RecordUpgrade, SoakNodes
@@ -63,10 +64,12 @@ class DesiredNodes:
         nodes = {node.id for node in self.nodes if node.is_broker}
         return frozenset(nodes | {node.id for node in self.leftover if node.broker})
 
-    @property
-    def brokers(self) -> int:
-        """Number of brokers."""
-        return len(self.broker_ids)
+    def count_brokers(self, spec: MessagingClusterSpec) -> int:
+        """The number of brokers that defaults follow: that in the spec, as far as the cluster has so many.
+
+        A leaving broker counts only in place of a new one that Sluice may not create yet.
+        """
+        return max(len(self.staying), min(count_spec_brokers(spec), len(self.broker_ids)))
 
     @property
     def staying(self) -> list[int]:

@@ -24,6 +24,7 @@ from sluice.kafka.probe_client import ProbeClient
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.errors import KubeError
 from sluice.observability.metrics import ProbeMetrics
+from sluice.plan.cluster.spec_brokers import list_leaving_nodes
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults
 from sluice.plan.probe_topic import NO_RACKS, partition_by_leader, plan_probe
 from sluice.plan.read_only import is_read_only
@@ -459,11 +460,12 @@ class ProbeTargets:
                 brokers = [broker.id for broker in (await admin.describe_cluster()).brokers]
             else:
                 pools = {pool.name: pool for pool in cluster.spec.node_pools or () if Role.BROKER in pool.roles}
-                # A draining broker must not get a partition of the probe again.
+                # A leaving or draining broker must not get a partition of the probe again.
+                leaving = list_leaving_nodes(cluster)
                 nodes = [
                     node
                     for node in cluster.status.nodes
-                    if node.pool in pools and node.transfer is not Transfer.DRAINING
+                    if node.pool in pools and node.id not in leaving and node.transfer is not Transfer.DRAINING
                 ]
                 brokers = [node.id for node in nodes]
                 racks = {node.id: rack for node in nodes if (rack := node.zone or pools[node.pool].rack)}

@@ -33,6 +33,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.tokens import OAUTHBEARER
 from sluice.kube.client import Kube
 from sluice.kube.pki import only_certificates
+from sluice.plan.cluster.spec_brokers import read_spec_brokers
 from sluice.plan.ownership import allows_namespace, find_meant_cluster
 from sluice.plan.read_only import is_read_only
 from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
@@ -240,6 +241,11 @@ class KafkaClients:
         return admin
 
     async def _get_admin(self, cluster: Cluster) -> KafkaAdmin:
+        admin = await self._reuse_or_connect(cluster)
+        admin.spec_brokers = read_spec_brokers(cluster)
+        return admin
+
+    async def _reuse_or_connect(self, cluster: Cluster) -> KafkaAdmin:
         await self._close_retired(before=self._monotonic() - _IN_USE_FOR)
         async with self._locks.setdefault(cluster.key, asyncio.Lock()):
             known = self._connections.get(cluster.key)

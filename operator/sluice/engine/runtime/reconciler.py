@@ -13,6 +13,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.archives import OpenArchives
 from sluice.engine.runtime.audit import AuditService
 from sluice.engine.runtime.kubernetes_node_labels import MachineCache
+from sluice.engine.runtime.partition_traffic import ClusterTraffic
 from sluice.engine.runtime.restores import RestoreLookup
 from sluice.engine.runtime.schemas import TopicSchemas
 from sluice.engine.runtime.traces import OperatorTraces
@@ -109,6 +110,7 @@ class Context:
     restores: RestoreLookup = field(init=False)
     schemas: TopicSchemas = field(init=False)
     traces: OperatorTraces = field(init=False)
+    traffic: ClusterTraffic = field(init=False)
 
     def __post_init__(self) -> None:
         self.audit = AuditService(self)
@@ -117,3 +119,4 @@ class Context:
         self.restores = RestoreLookup(self)
         self.schemas = TopicSchemas(self)
         self.traces = OperatorTraces(self)
+        self.traffic = ClusterTraffic(self)

@@ -24,6 +24,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.observability.metrics import Labels
+from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.internal_topic_settings import IN_SYNC, UNCLEAN
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.text import format_count
@@ -116,7 +117,8 @@ class ReplicationCheck(_DeliveryStep):
                 values = configs.found.get(found.name, {}).items()
                 config = {key: setting.value for key, setting in values if setting.value is not None}
                 replicas = min(len(partition.replicas) for partition in found.partitions)
-                verdict = assess_replication(topic.spec.delivery, replicas, config, len(scan.brokers.brokers))
+                brokers = count_spec_brokers(scan.cluster.spec) or len(scan.brokers.brokers)
+                verdict = assess_replication(topic.spec.delivery, replicas, config, brokers)
             reports[topic.key] = _report(scan.context, topic, {self.conditions[0]: verdict}, _SETTINGS_SECONDS)
         return reports
 

@@ -25,11 +25,12 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
-from sluice.plan.kafka_types import Broker, ClusterDescription, Reassignment, TopicPartition
+from sluice.plan.cluster.spec_brokers import list_leaving_nodes
+from sluice.plan.kafka_types import Broker, ClusterDescription, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.disk_limit import DiskSizes, limit_percent, measure_disks, place_where_room
 from sluice.plan.replicas.drains import list_annotated_brokers
-from sluice.plan.replicas.move_limits import MOST_AT_ONCE, limit_moves
+from sluice.plan.replicas.move_limits import MOST_AT_ONCE, MoveThrottle, limit_moves
 from sluice.plan.replicas.move_selection import Placements
 from sluice.plan.text import name_items
 
@@ -48,8 +49,9 @@ def count_free_moves(cluster: Cluster, moving: Iterable[Reassignment]) -> int:
 
 
 def eligible_brokers(cluster: Cluster, found: ClusterDescription) -> list[Broker]:
-    """Brokers that may get new replicas: the active ones that aren't being drained."""
+    """Brokers that may get new replicas: the active ones that are neither leaving nor being drained."""
     going = {node.id for node in cluster.status.nodes if node.transfer is Transfer.DRAINING}
+    going |= list_leaving_nodes(cluster)
     return [broker for broker in found.active_brokers if broker.id not in going]
 
 
@@ -82,12 +84,11 @@ async def change_replica_counts(
     """
     external = cluster.spec.external is not None
     async with nullcontext() if external else context.clusters.throttle_lock(cluster.key):
+        topics = (await admin.each_topic(sorted({place.topic for place in moves}))).found
         before = {
-            TopicPartition(name, part.id): part.replicas
-            for name, topic in (await admin.each_topic(sorted({place.topic for place in moves}))).found.items()
-            for part in topic.partitions
+            TopicPartition(name, part.id): part.replicas for name, topic in topics.items() for part in topic.partitions
         }
-        choice = await _choose_moves(context, cluster, admin, before, moves)
+        choice = await _choose_moves(context, cluster, admin, topics, before, moves)
         refused = {} if external or not choice.begin else await _throttle(cluster, admin, before, choice.begin)
         begin = {place: to for place, to in choice.begin.items() if place.topic not in refused}
         answers = await admin.reassign(begin) if begin else {}
@@ -117,7 +118,12 @@ def _to_waiting_error(error: Exception) -> Exception:
 
 
 async def _choose_moves(
-    context: Context, cluster: Cluster, admin: KafkaAdmin, before: Placements, moves: Placements
+    context: Context,
+    cluster: Cluster,
+    admin: KafkaAdmin,
+    topics: Mapping[str, TopicDescription],
+    before: Placements,
+    moves: Placements,
 ) -> _Choice:
     """Choose the reassignments to start now, and place their new replicas where disks have room.
 
@@ -144,7 +150,16 @@ async def _choose_moves(
     begin = possible
     if cluster.spec.external is None:
         running = {place: move for place, move in moving.items() if move.grows}
-        begin = limit_moves(possible, before, running, disks, (cluster.spec.rebalance or Rebalance()).bytes_per_second)
+        # The leaders of other moving topics matter too: their moves use the same throttles.
+        further = sorted({place.topic for place in moving} - topics.keys())
+        described = (await admin.each_topic(further)).found if further else {}
+        throttle = MoveThrottle(
+            rate=(cluster.spec.rebalance or Rebalance()).bytes_per_second,
+            traffic=await context.traffic.read_rates(cluster),
+            topics={**topics, **described},
+            others={place: move for place, move in moving.items() if not move.grows},
+        )
+        begin = limit_moves(possible, before, running, disks, throttle)
     return _Choice(begin, moves.keys() - begin.keys() - blocked.keys(), blocked)
 
 

@@ -1,28 +1,23 @@
 """Replication of the internal topics of Kafka and Sluice, such as ``__consumer_offsets``.
 
 The replication factor is fixed when a topic is created. Unless it is raised later, a cluster that began with one broker
-would lose these topics with that broker's disk.
+would lose these topics with that broker's disk. Unless it is lowered, a cluster could never shrink below three brokers,
+because these topics have no Topic objects.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from sluice.plan.cluster.broker_config import COPIES, WHOLE, static_defaults
-from sluice.plan.kafka_types import Broker, ConfigValue, TopicDescription, TopicPartition
+from sluice.plan.kafka_types import Broker, ConfigValue, PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.replicas.move_selection import Placements
-from sluice.plan.replicas.replication_factor import place_replicas
+from sluice.plan.replicas.replica_surplus import KAFKA_TOPICS
+from sluice.plan.replicas.replication_factor import Placement, place_replicas
 
 MIN_ISR: Final = "min.insync.replicas"
-_COPIES_KEY: Final = {
-    "__consumer_offsets": "offsets.topic.replication.factor",
-    "__remote_log_metadata": "rlmm.config.remote.log.metadata.topic.replication.factor",
-    "__share_group_state": "share.coordinator.state.topic.replication.factor",
-    "__transaction_state": "transaction.state.log.replication.factor",
-}
-"""Setting by which Kafka creates each topic."""
 OWN_COPIES: Final = 3
 """Copies of a topic that Sluice creates for itself, if there are so many brokers."""
 
@@ -45,9 +40,9 @@ def wanted_copies(config: Mapping[str, str], brokers: int, own: Iterable[str]) -
     """
     most = min(OWN_COPIES, brokers)
     by_topic = dict.fromkeys(own, ReplicaCounts(most, max(1, most - 1)))
-    ours = {_COPIES_KEY["__remote_log_metadata"]: str(most), **static_defaults(brokers)}
+    ours = {KAFKA_TOPICS["__remote_log_metadata"]: str(most), **static_defaults(brokers)}
     settings = ours | {key: value.strip() for key, value in config.items()}
-    for name, key in _COPIES_KEY.items():
+    for name, key in KAFKA_TOPICS.items():
         in_sync = settings.get(COPIES.get(key, ""), "")
         if WHOLE.fullmatch(settings[key]):
             by_topic[name] = ReplicaCounts(int(settings[key]), int(in_sync) if WHOLE.fullmatch(in_sync) else None)
@@ -93,3 +88,41 @@ def plan_min_insync(
         and min_isr.overridden
         and int(min_isr.value or 1) < copies.in_sync
     }
+
+
+def plan_fewer_replicas(
+    topics: Mapping[str, TopicDescription], wanted: Mapping[str, ReplicaCounts], brokers: int, leaving: Collection[int]
+) -> Placements:
+    """New replica lists for the internal topics that have more replicas than the spec has ``brokers``.
+
+    Nothing changes while another topic has too many replicas, since the ``leaving`` brokers then stay anyway.
+    """
+    surplus = [topic for topic in topics.values() if topic.replication_factor > brokers]
+    if not all(topic.name in wanted and wanted[topic.name].replicas <= brokers for topic in surplus):
+        return {}
+    moves = {}
+    for topic in surplus:
+        for partition in topic.partitions:
+            if len(partition.replicas) > brokers and len(partition.isr) >= brokers:
+                moves[TopicPartition(topic.name, partition.id)] = _keep_replicas(partition, brokers, leaving)
+    return moves
+
+
+def _keep_replicas(partition: PartitionDescription, count: int, leaving: Collection[int]) -> Placement:
+    """So many of a partition's in-sync replicas, preferably those on brokers that stay."""
+    in_sync = [broker for broker in partition.replicas if broker in partition.isr]
+    kept = sorted(in_sync, key=lambda broker: broker in leaving)[:count]
+    return tuple(broker for broker in in_sync if broker in kept)
+
+
+def plan_lower_min_insync(
+    configs: Mapping[str, Mapping[str, ConfigValue]], wanted: Mapping[str, ReplicaCounts]
+) -> dict[str, dict[str, str]]:
+    """Config changes that lower internal topics' own ``min.insync.replicas`` to the wanted value, by topic."""
+    changes = {}
+    for name, values in configs.items():
+        in_sync = wanted[name].in_sync
+        present = values.get(MIN_ISR)
+        if in_sync is not None and present is not None and present.overridden and int(present.value or 1) > in_sync:
+            changes[name] = {MIN_ISR: str(in_sync)}
+    return changes

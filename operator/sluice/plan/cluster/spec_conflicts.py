@@ -19,6 +19,7 @@ from sluice.api.reading import read
 from sluice.manifests.names import SUPERVISOR_PORT
 from sluice.plan.cluster.broker_config import list_low_replication
 from sluice.plan.cluster.claim_settings import list_metadata_conflicts
+from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.volume_limits import list_limit_conflicts
 from sluice.plan.cluster.volumes import quantity_bytes
 from sluice.plan.tenant.prefixes import describe_overlaps
@@ -34,7 +35,7 @@ _HOST: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?(\.[A-Za-z0-9
 def list_spec_conflicts(spec: MessagingClusterSpec) -> list[str]:
     """Messages on settings of a spec that can't work together. For external clusters, only on namespaces."""
     pools = spec.node_pools or []
-    brokers = sum(pool.replicas for pool in pools if Role.BROKER in pool.roles)
+    brokers = count_spec_brokers(spec)
     if not pools:
         return [*_namespace_conflicts(spec)]
     return [

@@ -13,7 +13,7 @@ from sluice.api.reasons import Reason
 from sluice.plan.problem import Problem
 from sluice.plan.replicas.drains import DrainRequests, has_drain_begun
 from sluice.plan.replicas.move_selection import PlacedPartition
-from sluice.plan.text import join_some
+from sluice.plan.replicas.replica_surplus import describe_surplus, have_topic_objects, is_internal_topic
 from sluice.plan.times import format_time
 
 
@@ -102,12 +102,23 @@ def find_removal_problem(partitions: Iterable[PlacedPartition], staying: int, le
             copies[partition.name.topic] = max(len(partition.replicas), copies.get(partition.name.topic, 0))
     if not copies:
         return None
-    topics = join_some([f"{topic} ({count})" for topic, count in sorted(copies.items())])
+    names = ", ".join(leaving)
+    of_users = {topic: count for topic, count in copies.items() if not is_internal_topic(topic)}
+    if not of_users:
+        return Problem(
+            Reason.REASSIGNING,
+            f"{names} can't be removed yet: {describe_surplus(copies, staying)}. Sluice lowers it as soon as no nodes "
+            "are restarting and the replicas that remain are in sync, unless spec.config sets that factor",
+            waiting=True,
+        )
+    if have_topic_objects(of_users):
+        remedy = "lower spec.replicas of these Topics first"
+    else:
+        remedy = "lower the replication factor of these topics with kafka-reassign-partitions.sh first"
     return Problem(
         Reason.SCALE_DOWN_REFUSED,
-        f"{', '.join(leaving)} can't be removed: {staying} broker{'s' if staying != 1 else ''} would remain, but "
-        f"these topics have a higher replication factor: {topics}. No replicas are moved. Restore the pool or its "
-        "previous number of nodes, or lower spec.replicas of these Topics first",
+        f"{names} can't be removed: {describe_surplus(of_users, staying)}. No replicas are moved. Restore the pool or "
+        f"its previous number of nodes, or {remedy}",
     )
 
 

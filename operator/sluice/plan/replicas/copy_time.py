@@ -35,14 +35,14 @@ class CopyTime(NamedTuple):
 
 
 def estimate_copy_time(
-    copies: Iterable[PlannedCopy], disks: DiskSizes, traffic: PartitionTraffic, rate: int, *, paced: bool
+    copies: Iterable[PlannedCopy], disks: DiskSizes, traffic: PartitionTraffic, rate: int
 ) -> CopyTime:
-    """Estimate the time of moves. ``paced``: the operator knows the traffic, and begins few hot moves at a time."""
+    """Estimate the time of moves."""
     work: dict[Side, list[SideLoad]] = defaultdict(list)
     for name, before, takers in copies:
         for side, load in measure_sides(before[0], len(before), takers, disks.size(name), traffic.get(name, 0)).items():
             work[side].append(load)
-    batches = [list(_batch(loads, rate, paced=paced)) for loads in work.values()]
+    batches = [list(_batch(loads, rate)) for loads in work.values()]
     needed = max((batch.written for side in batches for batch in side), default=0.0)
     if needed >= rate:
         return CopyTime(None, ceil(needed))
@@ -50,10 +50,10 @@ def estimate_copy_time(
     return CopyTime(max(times, default=0.0), ceil(needed))
 
 
-def _batch(loads: Iterable[SideLoad], rate: int, *, paced: bool) -> Iterator[SideLoad]:
+def _batch(loads: Iterable[SideLoad], rate: int) -> Iterator[SideLoad]:
     batch = SideLoad()
     for load in loads:
-        if not batch.has_room(load, rate) or (paced and not batch.can_keep_up(load, rate)):
+        if not batch.has_room(load, rate) or not batch.can_keep_up(load, rate):
             yield batch
             batch = SideLoad()
         batch = batch.plus(load)

@@ -37,6 +37,7 @@ class DiskSizes:
         sizes: size of each partition, by topic and number.
         percent: the limit.
         growing_pools: the brokers of each pool whose volumes grow automatically.
+        left_to_copy: the bytes that the new replicas of each moving partition are still missing.
     """
 
     left: Mapping[int, int] = field(default_factory=dict)
@@ -44,6 +45,7 @@ class DiskSizes:
     sizes: Mapping[tuple[str, int], int] = field(default_factory=dict)
     percent: int = LIMIT_PERCENT
     growing_pools: Collection[frozenset[int]] = ()
+    left_to_copy: Mapping[TopicPartition, int] = field(default_factory=dict)
 
     def size(self, partition: TopicPartition) -> int:
         """Bytes that a replica of a partition takes."""
@@ -92,11 +94,14 @@ def measure_disks(found: Iterable[LogDir], moving: Mapping[TopicPartition, Reass
         below = folder.volume_bytes * percent // 100 - (folder.volume_bytes - folder.free_bytes)
         if below < left.get(folder.broker, below + 1):
             left[folder.broker], capacity[folder.broker] = below, folder.volume_bytes
+    left_to_copy = dict.fromkeys(moving, 0)
     for name, move in moving.items():
         for broker in move.adding:
+            missing = max(0, sizes.get(name, 0) - copied.get((broker, *name), 0))
+            left_to_copy[name] += missing
             if broker in left:
-                left[broker] -= max(0, sizes.get(name, 0) - copied.get((broker, *name), 0))
-    return DiskSizes(left, capacity, sizes, percent)
+                left[broker] -= missing
+    return DiskSizes(left, capacity, sizes, percent, left_to_copy=left_to_copy)
 
 
 def find_overfilling_moves(known: DiskSizes, moves: Mapping[TopicPartition, Reassignment]) -> set[TopicPartition]:

@@ -11,7 +11,8 @@ from sluice.api.cluster import NodeStatus
 from sluice.api.node_requests import DRAIN_ANNOTATION, DrainState, NodeDrain, parse_drain
 from sluice.api.placement import Transfer
 from sluice.plan.kafka_types import Reassignment, TopicDescription, TopicPartition
-from sluice.plan.text import format_count, join_some, name_items
+from sluice.plan.replicas.replica_surplus import describe_surplus, have_topic_objects
+from sluice.plan.text import name_items
 
 _NOTICEABLE: Final = 0.05
 """The share by which a broker's number of replicas has to change before the status is written for that alone."""
@@ -165,11 +166,10 @@ def _explain_too_few_brokers(affected: Mapping[frozenset[int], Collection[str]],
     copies = {topic: len(on) for on in sorted(affected, key=len) if len(on) > len(remaining) for topic in affected[on]}
     if not copies:
         return None
-    topics = join_some([f"{topic} ({count})" for topic, count in sorted(copies.items())])
-    return (
-        f"{format_count(len(remaining), 'broker')} would remain, but these topics have a higher replication factor: "
-        f"{topics}. Add a broker, or lower spec.replicas of these Topics first"
-    )
+    cause = describe_surplus(copies, len(remaining))
+    if not have_topic_objects(copies):
+        return f"{cause}. Add a broker first"
+    return f"{cause}. Add a broker, or lower spec.replicas of these Topics first"
 
 
 def _explain_lost_rack(

@@ -2,15 +2,19 @@
 
 Moves to or from a broker share its throttle, and so do the records that producers write to moving partitions. With few
 moves each ends sooner. But moves begin only every few seconds, so small partitions have to move in large numbers.
+
+If producers use up a broker's throttle, none of its moves advances. So moves begin only while much of the throttle is
+left. If the traffic wasn't known then, or has risen since, some moves are cancelled, and begin again later.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
 from typing import Final, Literal, NamedTuple
 
-from sluice.plan.kafka_types import Reassignment, TopicPartition
+from sluice.plan.kafka_types import Reassignment, TopicDescription, TopicPartition
 from sluice.plan.replicas.disk_limit import DiskRoom, DiskSizes
 from sluice.plan.replicas.rebalance_types import PartitionTraffic
 from sluice.plan.replicas.replication_factor import Placement
@@ -29,6 +33,8 @@ Reassignments that raise a Topic's replication factor are counted separately, so
 """
 _WRITTEN_SHARE: Final = 0.5
 """The share of the throttle that producers' writes to moving partitions may use, where Sluice has measured them."""
+_STARVING_SHARE: Final = 0.9
+"""The share from which moves are cancelled. It is far above `_WRITTEN_SHARE`, because their copies are lost."""
 
 Side = tuple[Literal["sends", "receives"], int]
 """One direction of a broker. Each has the throttle's rate."""
@@ -65,7 +71,7 @@ class SideLoad(NamedTuple):
 
     def can_keep_up(self, move: SideLoad, rate: int) -> bool:
         """Whether enough of the throttle is left for copying with a further move. A single move always may begin."""
-        return not self.moves or self.written + move.written <= rate * _WRITTEN_SHARE
+        return not (self.moves or self.written) or self.written + move.written <= rate * _WRITTEN_SHARE
 
 
 def measure_sides(
@@ -82,29 +88,124 @@ def measure_sides(
     return sides
 
 
+@dataclass(frozen=True)
+class MoveThrottle:
+    """The throttle, and what competes with moves for it.
+
+    Attributes:
+        rate: bytes a second for each `Side`.
+        traffic: empty if it hasn't been measured.
+        topics: by name. They show which broker leads a partition, and how many followers it sends new records to.
+        others: running moves that have their own limit on their number, but use the same throttle.
+    """
+
+    rate: int
+    traffic: PartitionTraffic = field(default_factory=dict)
+    topics: Mapping[str, TopicDescription] = field(default_factory=dict)
+    others: Mapping[TopicPartition, Reassignment] = field(default_factory=dict)
+
+    def measure(
+        self, name: TopicPartition, present: Placement, takers: Collection[int], size: int = 0
+    ) -> dict[Side, SideLoad]:
+        """The load of a move. Unless `topics` shows a leader, the first of the ``present`` replicas is taken for it."""
+        sender = present[0]
+        in_sync = len(present)
+        partitions = self.topics[name.topic].partitions if name.topic in self.topics else ()
+        if name.partition < len(partitions) and (leader := partitions[name.partition].leader) is not None:
+            sender = leader
+            in_sync = len(set(partitions[name.partition].isr).difference(takers))
+        return measure_sides(sender, in_sync, takers, size, self.traffic.get(name, 0.0))
+
+    def measure_running(self, name: TopicPartition, move: Reassignment, size: int = 0) -> dict[Side, SideLoad]:
+        """The load of a move that has begun."""
+        # Kafka lists the new replicas first, each in the position of the replica that it replaces.
+        replaces_leader = move.replicas[0] in move.adding and move.removing
+        sender = move.removing[0] if replaces_leader else move.replicas[0]
+        followers = [broker for broker in move.replicas if broker != sender and broker not in move.adding]
+        return self.measure(name, (sender, *followers), move.adding, size)
+
+    def list_outrun_sides(self, load: Mapping[Side, SideLoad]) -> set[Side]:
+        """The sides whose throttle the new records of one move use up. With any, that move never finishes."""
+        return {side for side, move in load.items() if move.written >= self.rate}
+
+
 def limit_moves(
     wanted: Mapping[TopicPartition, Placement],
     before: Mapping[TopicPartition, Placement],
     running: Mapping[TopicPartition, Reassignment],
     disks: DiskSizes,
-    rate: int,
+    throttle: MoveThrottle,
 ) -> dict[TopicPartition, Placement]:
     """Those of the ``wanted`` moves that may begin beside the ``running`` ones. Earlier ones are preferred.
 
+    A move that can't finish at the present traffic begins only where no other move is waiting.
+
     Args:
         wanted: new replicas of partitions.
-        before: their present replicas. The first one is taken for the leader, which sends the records.
-        rate: the throttle of each broker, in bytes a second.
+        before: their present replicas.
     """
-    load = _MoveLoad(running, disks, rate, {})
+    load = _MoveLoad(running, disks, throttle)
+    needed = _list_needed_sides(wanted, before, throttle)
     begin = {}
     for name, replicas in wanted.items():
         present = before.get(name, replicas)
         takers = set(replicas) - set(present)
+        if throttle.list_outrun_sides(throttle.measure(name, present, takers)) & needed:
+            continue
         if load.admits_number([name]) and load.has_room(name, present, takers):
             load.add(name, present, takers)
             begin[name] = replicas
     return begin
+
+
+def find_starving_moves(
+    running: Mapping[TopicPartition, Reassignment],
+    wanted: Mapping[TopicPartition, Placement],
+    before: Mapping[TopicPartition, Placement],
+    disks: DiskSizes,
+    throttle: MoveThrottle,
+) -> set[TopicPartition]:
+    """The ``running`` moves to cancel, because their partitions' new records keep other moves from finishing.
+
+    The moves with the least left to copy continue. A move that can't finish even alone is cancelled only for the sake
+    of a running or ``wanted`` move that can.
+    """
+    loads = {name: throttle.measure_running(name, move) for name, move in running.items()}
+    written: dict[Side, float] = defaultdict(float)
+    for load in loads.values():
+        for side, move in load.items():
+            written[side] += move.written
+    starved = {side for side, total in written.items() if total >= throttle.rate * _STARVING_SHARE}
+    if not starved:
+        return set()
+
+    outrun = {name: throttle.list_outrun_sides(load) for name, load in loads.items()}
+    needed = _list_needed_sides(wanted, before, throttle)
+    needed.update(side for name, load in loads.items() if not outrun[name] for side in load)
+    cancel = {name for name in running if outrun[name] & needed}
+    kept: dict[Side, float] = defaultdict(float)
+    can_finish = [name for name in running if not outrun[name]]
+    for name in sorted(can_finish, key=lambda name: (disks.left_to_copy.get(name, 0), name)):
+        shares = {side: move.written for side, move in loads[name].items() if side in starved and move.written}
+        if any(kept[side] and kept[side] + share > throttle.rate * _WRITTEN_SHARE for side, share in shares.items()):
+            cancel.add(name)
+            continue
+        for side, share in shares.items():
+            kept[side] += share
+    return cancel
+
+
+def _list_needed_sides(
+    wanted: Mapping[TopicPartition, Placement], before: Mapping[TopicPartition, Placement], throttle: MoveThrottle
+) -> set[Side]:
+    """The sides of those ``wanted`` moves that can finish."""
+    needed: set[Side] = set()
+    for name, replicas in wanted.items():
+        present = before.get(name, replicas)
+        load = throttle.measure(name, present, set(replicas) - set(present))
+        if not throttle.list_outrun_sides(load):
+            needed.update(load)
+    return needed
 
 
 def limit_exchanges(
@@ -112,8 +213,7 @@ def limit_exchanges(
     before: Mapping[TopicPartition, Placement],
     running: Mapping[TopicPartition, Reassignment],
     disks: DiskSizes,
-    rate: int,
-    traffic: PartitionTraffic,
+    throttle: MoveThrottle,
 ) -> dict[TopicPartition, Placement]:
     """New replicas for those of the ``wanted`` exchanges that may begin beside the ``running`` moves.
 
@@ -121,7 +221,8 @@ def limit_exchanges(
     exceed the number that a broker has at a time. An exchange also waits if it builds on one that waits: if its taker
     first has to give something away, or its giver first has to get something.
     """
-    load, room = _MoveLoad(running, disks, rate, traffic), DiskRoom(disks)
+    load = _MoveLoad(running, disks, throttle)
+    room = DiskRoom(disks)
     begin: dict[TopicPartition, Placement] = {}
     planned: set[TopicPartition] = set()
     yet_to_give: set[int] = set()
@@ -148,29 +249,29 @@ def limit_exchanges(
     return begin
 
 
-def list_outrun_moves(
-    running: Mapping[TopicPartition, Reassignment], traffic: PartitionTraffic, rate: int
-) -> list[TopicPartition]:
+def list_outrun_moves(running: Mapping[TopicPartition, Reassignment], throttle: MoveThrottle) -> list[TopicPartition]:
     """The moves that never finish, because the new records of their partition alone use up the sender's throttle."""
-    return sorted(name for name, move in running.items() if traffic.get(name, 0) * (len(move.replicas) - 1) >= rate)
+    return sorted(
+        name for name, move in running.items() if throttle.list_outrun_sides(throttle.measure_running(name, move))
+    )
 
 
 class _MoveLoad:
     """Moves and their bytes, for the sending and the receiving side of each broker."""
 
     def __init__(
-        self, running: Mapping[TopicPartition, Reassignment], disks: DiskSizes, rate: int, traffic: PartitionTraffic
+        self, running: Mapping[TopicPartition, Reassignment], disks: DiskSizes, throttle: MoveThrottle
     ) -> None:
-        self._disks, self._rate, self._traffic = disks, rate, traffic
+        self._disks = disks
+        self._throttle = throttle
         self._of_topic: Counter[str] = Counter()
         self._total = 0
         self._sides: dict[Side, SideLoad] = defaultdict(SideLoad)
         for name, move in running.items():
-            # Kafka lists the new replicas first, each in the position of the replica that it replaces.
-            replaces_leader = move.replicas[0] in move.adding and move.removing
-            sender = move.removing[0] if replaces_leader else move.replicas[0]
-            followers = [broker for broker in move.replicas if broker != sender and broker not in move.adding]
-            self.add(name, (sender, *followers), move.adding)
+            self._count(name, throttle.measure_running(name, move, disks.size(name)))
+        for name, move in throttle.others.items():
+            for side, load in throttle.measure_running(name, move).items():
+                self._sides[side] = self._sides[side].plus(SideLoad(written=load.written))
 
     def admits_number(self, names: Collection[TopicPartition]) -> bool:
         return self._total + len(names) <= MOST_AT_ONCE and all(
@@ -178,16 +279,17 @@ class _MoveLoad:
         )
 
     def has_room(self, name: TopicPartition, present: Placement, takers: Collection[int]) -> bool:
+        rate = self._throttle.rate
         return all(
-            self._sides[side].has_room(move, self._rate) and self._sides[side].can_keep_up(move, self._rate)
-            for side, move in self._measure(name, present, takers).items()
+            self._sides[side].has_room(move, rate) and self._sides[side].can_keep_up(move, rate)
+            for side, move in self._throttle.measure(name, present, takers, self._disks.size(name)).items()
         )
 
     def add(self, name: TopicPartition, present: Placement, takers: Collection[int]) -> None:
+        self._count(name, self._throttle.measure(name, present, takers, self._disks.size(name)))
+
+    def _count(self, name: TopicPartition, load: Mapping[Side, SideLoad]) -> None:
         self._total += 1
         self._of_topic[name.topic] += 1
-        for side, move in self._measure(name, present, takers).items():
+        for side, move in load.items():
             self._sides[side] = self._sides[side].plus(move)
-
-    def _measure(self, name: TopicPartition, present: Placement, takers: Collection[int]) -> dict[Side, SideLoad]:
-        return measure_sides(present[0], len(present), takers, self._disks.size(name), self._traffic.get(name, 0.0))

@@ -18,10 +18,16 @@ from sluice.plan.replicas import throttles
 from sluice.plan.replicas.broker_removal_and_transfers import find_removal_problem
 from sluice.plan.replicas.cluster_load import ClusterLoad
 from sluice.plan.replicas.disk_limit import find_overfilling_moves
-from sluice.plan.replicas.move_limits import MOST_AT_ONCE, limit_moves, list_outrun_moves
+from sluice.plan.replicas.move_limits import (
+    MOST_AT_ONCE,
+    MoveThrottle,
+    find_starving_moves,
+    limit_moves,
+    list_outrun_moves,
+)
 from sluice.plan.replicas.move_selection import PlacedPartition, PlacementBrokers, Placements, ReplicaMoves, plan_moves
 from sluice.plan.replicas.rebalance_limits import describe_limits
-from sluice.plan.replicas.rebalance_types import RebalanceOptions
+from sluice.plan.replicas.rebalance_types import PartitionTraffic, RebalanceOptions
 from sluice.plan.replicas.replication_factor import Placement
 from sluice.plan.replicas.throttles import Lists
 from sluice.plan.replicas.traffic_rebalance import add_traffic_changes
@@ -41,6 +47,7 @@ class ObservedReplicas:
         calm: moves may begin; else nodes are about to be restarted.
         silent: unfenced brokers that don't report their free disk space.
         ended: moves that have ended since ``topics`` were described, which may still have their former replicas.
+        traffic: the latest measurement; empty if there is none.
     """
 
     topics: Sequence[TopicDescription]
@@ -53,6 +60,7 @@ class ObservedReplicas:
     calm: bool = True
     silent: Sequence[int] = ()
     ended: Mapping[TopicPartition, Reassignment] = field(default_factory=dict)
+    traffic: PartitionTraffic = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -62,13 +70,15 @@ class ReassignmentStep:
     Attributes:
         rates: rates to be set as default of all brokers.
         lists: changes of throttled replicas, by topic: those that begin to move are added, the finished are removed.
-        cancel: Sluice's moves to brokers that can no longer take them, or whose disks would get too full.
+        cancel: Sluice's moves to brokers that can no longer take them, or whose disks would get too full, and the
+            ``postponed`` moves.
         begin: new replicas of partitions.
         unrate: the rates must be removed after that.
         forget: brokers whose ``records`` (placements from before a takeover) are no longer needed.
         running: number of partitions that Sluice is moving.
         problem: the reason that brokers can't be removed.
         limits: in the step that ends a rebalance, the imbalances that remain and their causes.
+        postponed: running moves that begin again later, because they leave too little of the throttle to others.
     """
 
     records: Mapping[int, Placements]
@@ -83,6 +93,7 @@ class ReassignmentStep:
     waits: Sequence[str]
     problem: Problem | None = None
     limits: Sequence[str] = ()
+    postponed: Sequence[TopicPartition] = ()
 
     @property
     def reorder(self) -> Placements:
@@ -109,10 +120,17 @@ def plan_reassignment(state: ObservedReplicas, rate: int, options: RebalanceOpti
     most = MOST_AT_ONCE - len(begun) if state.calm else 0
     moves = plan_moves(partitions, replace(brokers, new=frozenset()) if by_traffic else brokers, most, options.excluded)
     before = {partition.name: partition.replicas for partition in partitions}
-    moves = replace(moves, begin=limit_moves(moves.begin, before, begun, brokers.disks, rate))
+    topics = {topic.name: topic for topic in state.topics}
+    throttle = MoveThrottle(rate, state.traffic or options.traffic or {}, topics)
+    continuing = {name: moving[name] for name in ours - cancel}
+    postponed = find_starving_moves(continuing, moves.begin, before, brokers.disks, throttle)
+    cancel |= postponed
+    begun = {name: move for name, move in begun.items() if name not in postponed}
+    throttle = replace(throttle, others={name: moving[name] for name in (ours | unmarked) - cancel - begun.keys()})
+    moves = replace(moves, begin=limit_moves(moves.begin, before, begun, brokers.disks, throttle))
     if by_traffic and not moves.left:
         load = ClusterLoad(partitions, brokers, options)
-        moves = add_traffic_changes(moves, load, begun, rate, calm=state.calm, running=bool(state.rates or moving))
+        moves = add_traffic_changes(moves, load, begun, throttle, calm=state.calm, running=bool(state.rates or moving))
 
     changes = {name: (before[name], replicas) for name, replicas in moves.begin.items()}
     working = bool(ours or moves.begin)
@@ -131,10 +149,11 @@ def plan_reassignment(state: ObservedReplicas, rate: int, options: RebalanceOpti
         running=len(ours),
         waits=[
             *describe_waits(state, moves, sorted({name.topic for name in moving if name not in ours})),
-            *_describe_outrun(list_outrun_moves({name: moving[name] for name in ours}, options.traffic or {}, rate)),
+            *_describe_outrun(list_outrun_moves({name: moving[name] for name in ours}, throttle)),
         ],
         problem=problem,
         limits=describe_limits(ClusterLoad(partitions, brokers, options)) if ends_rebalance else (),
+        postponed=sorted(postponed),
     )
 
 
@@ -256,6 +275,15 @@ def _describe_outrun(partitions: Sequence[TopicPartition]) -> list[str]:
         f"the move of {describe_partitions(partitions)} can't finish, because producers write faster than the throttle "
         "allows brokers to copy. Raise spec.rebalance.bytesPerSecond"
     ]
+
+
+def describe_postponed(partitions: Sequence[TopicPartition]) -> str:
+    """The message on moves that were cancelled so that others can finish."""
+    return (
+        f"Sluice has cancelled the move of {describe_partitions(partitions)}, and will start it again after other "
+        "moves have finished, because the records that producers write to the moving partitions were using up the "
+        "throttle. To move more partitions at a time, raise spec.rebalance.bytesPerSecond"
+    )
 
 
 def describe_waits(state: ObservedReplicas, moves: ReplicaMoves, others: Sequence[str]) -> list[str]:

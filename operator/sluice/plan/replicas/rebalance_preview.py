@@ -55,7 +55,7 @@ def preview_rebalance(
     sizes = [disks.sizes.get(partition.name, 0) for partition in first]
     rates = [traffic.get(partition.name, 0.0) for partition in first]
     before = _measure_brokers(first, sizes, rates, everyone, disks)
-    time = estimate_copy_time(played.copies, disks, traffic, rate, paced=options.traffic is not None)
+    time = estimate_copy_time(played.copies, disks, traffic, rate)
     return RebalancePreview(
         before=before,
         after=_measure_brokers(played.partitions, sizes, rates, before, played.brokers.disks),

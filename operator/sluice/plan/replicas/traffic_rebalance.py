@@ -23,7 +23,7 @@ from typing import Final
 from sluice.plan.kafka_types import Reassignment, TopicPartition
 from sluice.plan.replicas.cluster_load import ClusterLoad
 from sluice.plan.replicas.leader_changes import plan_leader_changes
-from sluice.plan.replicas.move_limits import MOST_AT_ONCE, Exchange, limit_exchanges
+from sluice.plan.replicas.move_limits import MOST_AT_ONCE, Exchange, MoveThrottle, limit_exchanges
 from sluice.plan.replicas.move_selection import Placements, ReplicaMoves
 from sluice.plan.replicas.replica_exchanges import plan_exchanges
 
@@ -59,7 +59,7 @@ def add_traffic_changes(
     moves: ReplicaMoves,
     load: ClusterLoad,
     begun: Mapping[TopicPartition, Reassignment],
-    rate: int,
+    throttle: MoveThrottle,
     *,
     calm: bool,
     running: bool,
@@ -75,7 +75,7 @@ def add_traffic_changes(
         return replace(moves, left=changes.count)
     if changes.count:
         before = {partition.name: partition.replicas for partition in load.partitions} if changes.exchanges else {}
-        begin = limit_exchanges(changes.exchanges, before, begun, brokers.disks, rate, load.traffic)
+        begin = limit_exchanges(changes.exchanges, before, begun, brokers.disks, throttle)
         return replace(moves, begin=begin, reorder=changes.reorder, left=changes.count)
     cramped = set(moves.cramped)
     unfinished = moves.unspread or any(

@@ -17,6 +17,8 @@
 ``requests.py``    the commands for single nodes; checks that a restart happens once, and of the audit log
 ``volumes.py``     volumes that grow by themselves, with the cloud's ``volume_driver.py``; checks of their steps
 ``replicas.py``    topics and moves; checks of racks, throttles, stray folders and the metric of lag
+``copying.py``     the time that moves take under the throttle; the check that they don't starve each other
+``busy_moves.py``  moves of partitions whose traffic competes with them for the throttle
 ``removed_ids.py`` removals from the middle of a pool, also during rolls, drains and the loss of a zone
 ``log_levels.py``  log levels; checks that nodes use them, and of their condition
 =================  ==========================================================================================
@@ -25,8 +27,10 @@ The theme also runs on the package of release 0.3.0, so it uses what came later 
 """
 
 from tests.simulation.subjects.production.balancing import Balancing
+from tests.simulation.subjects.production.busy_moves import BusyMoves
 from tests.simulation.subjects.production.changes import Changes
 from tests.simulation.subjects.production.cluster import ProductionCluster
+from tests.simulation.subjects.production.copying import Copying
 from tests.simulation.subjects.production.drains import BrokerDrains
 from tests.simulation.subjects.production.episodes import Episodes
 from tests.simulation.subjects.production.log_levels import LogLevels
@@ -46,6 +50,8 @@ PRODUCTION = (
     NodeRequests,
     Balancing,
     Replicas,
+    Copying,
+    BusyMoves,
     RemovedIds,
     LogLevels,
 )

@@ -48,11 +48,17 @@ class Balancing(Subject):
         self._has_other_moves = False
 
     def prepare(self):
+        self.simulation.copying.traffic = lambda: self.rates
         self._cluster.before_request.append(self._write)
         self._cluster.after_reconciliation.append(self._note_other_moves)
 
     def heal(self):
-        self.rates = {}
+        self.set_rates({})
+
+    def set_rates(self, rates):
+        self._write()
+        self.rates = rates
+        self.simulation.copying.update()
 
     def read_status(self):
         return self.simulation.get_status(CLUSTER)
@@ -62,9 +68,8 @@ class Balancing(Subject):
 
     def overload(self, node, rate=50_000):
         """Have a broker lead all its partitions of one topic, and have producers write only to those."""
-        self._write()
         own = [one for one in self._kafka.topics[BUSY_TOPIC].partitions if node in one.replicas and not one.moving]
-        self.rates = {partition.place: rate for partition in own}
+        self.set_rates({partition.place: rate for partition in own})
         for partition in own if self._kafka.has_quorum() and _is_calm(self) else ():
             self._kafka.reassign(*partition.place, sorted(partition.replicas, key=lambda replica: replica != node))
 
@@ -108,7 +113,7 @@ class Balancing(Subject):
             self._check_result(before, _EXCLUSIONS[exclude], is_strict=is_strict)
             if is_strict and (again := self.preview(*flags)) and (again["moves"] or again["leaderChanges"]):
                 self.simulation.violate("a second rebalance with the same load changes nothing", again)
-        self.rates = {}
+        self.set_rates({})
 
     @action(0.5, node=list_brokers, when=_is_calm)
     def rebalance_beside_grown_volume(self, node):

@@ -1,7 +1,5 @@
 """Topics and their moves; and the checks of racks, throttles, stray folders and the metric of lag."""
 
-import math
-
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.faults import REPORT_SECONDS
@@ -25,7 +23,6 @@ class Replicas(Subject):
     def __init__(self, simulation):
         super().__init__(simulation)
         self._cluster, self._kafka = simulation.cluster, simulation.kafka
-        self._copying = None
         self._moved_in = {}
         """By partition: the number of the latest reconciliation that had begun when its replicas last changed."""
         self._rebalances = 0
@@ -34,7 +31,7 @@ class Replicas(Subject):
 
     def prepare(self):
         self._kafka.after_change = self._note_change
-        self._cluster.nodes.on_change.append(lambda _: self._copy_soon())
+        self.simulation.copying.on_finish.append(self._note_end)
         self._cluster.after_reconciliation += [self._check_throttles, self._check_lag_metric]
 
     def begin(self):
@@ -70,30 +67,13 @@ class Replicas(Subject):
     def _note_change(self, change):
         if change.kind == "replicas":
             self._moved_in[change.subject] = self._cluster.begun
-            self._copy_soon()
         elif change.kind == "stray folder":
             self._check_deletion(change.subject, change.before)
         elif change.kind in ("create topic", "partitions") and change.principal is not None:
             self._check_placement(change.subject, change.before or 0)
 
-    def _list_copying(self):
-        kafka = self._kafka
-        moving = (one for one in kafka.list_partitions() if one.moving and one.leader is not None)
-        return [one for one in moving if all(map(kafka.is_serving, one.moving[0])) and kafka.has_quorum()]
-
-    def _copy_soon(self):
-        if self._copying is None and self._list_copying():
-            rate = int(self._kafka.default_config.get(_RATE, 2**30))
-            self._copying = self._cluster.later(_PARTITION_BYTES / rate, self._finish_some_moves)
-
-    def _finish_some_moves(self):
-        """Moves end in batches, since each end costs a reconciliation."""
-        copying = self._list_copying()
-        for partition in copying[: math.ceil(len(copying) * 2 / 3)]:
-            self._kafka.finish_reassignment(partition)
-            self._moved_in[partition.place] = self._cluster.begun
-        self._copying = None
-        self._copy_soon()
+    def _note_end(self, partition):
+        self._moved_in[partition.place] = self._cluster.begun
 
     # Checks
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from sluice.engine.cluster.replicas.traffic_meter import MEASURING, TrafficMeter
+from sluice.engine.runtime.partition_traffic import ClusterTraffic
 from sluice.plan.kafka_types import LogDir, LogDirReplica, PartitionDescription, TopicDescription, TopicPartition
 
 PARTITION = TopicPartition("orders", 0)
@@ -41,6 +42,7 @@ class ExpiringLog:
 async def test_a_request_waits_for_three_intervals_however_far_apart_the_reconciliations_are(seconds: int) -> None:
     log: Any = ExpiringLog()
     context: Any = SimpleNamespace(index=SimpleNamespace(make_cluster_cache=dict), clock=lambda: log.now)
+    context.traffic = ClusterTraffic(context)
     cluster: Any = SimpleNamespace(key="demo", uid="1")
     meter, asked_at = TrafficMeter(context), log.now
     for _ in range(3):

@@ -305,6 +305,18 @@ def test_brokers_stay_if_topics_have_more_replicas_than_would_be_left() -> None:
     assert "small" not in step.problem.message
 
 
+def test_a_refusal_advises_topic_objects_only_for_topics_that_can_have_one() -> None:
+    def find_problem(*topics):
+        played = Played({TopicPartition(topic, 0): (0, 1, 2) for topic in topics}, {0, 1})
+        return plan_reassignment(played.seen(), RATE).problem
+
+    internal = find_problem("__consumer_offsets", "sluice-replay-audit")
+    assert internal.waiting
+    assert "spec.replicas" not in internal.message
+    assert "sluice-replay-audit" not in find_problem("orders", "sluice-replay-audit").message
+    assert "kafka-reassign-partitions.sh" in find_problem("__other_tool").message
+
+
 def test_a_limited_number_of_partitions_move_at_a_time_and_another_rate_counts_at_once() -> None:
     placed = {TopicPartition("a", number): (3,) for number in range(300)}
     played = Played(placed, {0, 1, 2})

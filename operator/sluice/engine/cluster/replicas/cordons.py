@@ -134,7 +134,8 @@ class BrokerCordons:
             for body in self._context.index.of_cluster(objects.cluster.key, "Topic")
             if isinstance(replicas := (body.get("spec") or {}).get("replicas"), int)
         ]
-        return find_needed_brokers(objects.cluster.spec.config, observed.desired.brokers, topics)
+        spec = objects.cluster.spec
+        return find_needed_brokers(spec.config, observed.desired.count_brokers(spec), topics)
 
 
 async def _lift(result: CordonResult, broker: int, request: Awaitable[None]) -> None:

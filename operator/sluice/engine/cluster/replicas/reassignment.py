@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import logging
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, Literal
 
@@ -31,6 +31,7 @@ from sluice.engine.cluster.replicas.drains import (
     list_givers,
     publish_drain_events,
 )
+from sluice.engine.cluster.replicas.internal_topics import InternalTopics, alter_all_topic_configs
 from sluice.engine.cluster.replicas.rebalance_runs import RebalanceRuns
 from sluice.engine.cluster.replicas.traffic_meter import TrafficMeter
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster, ReplicaProgress
@@ -38,21 +39,11 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.topic.replication_factor import change_replica_counts, eligible_brokers
-from sluice.journal import audit, group_snapshots, ledger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, lost_broker_replica_records, names
 from sluice.manifests.metadata import Body
 from sluice.plan.cluster.controllers import LeavingControllers
-from sluice.plan.cluster.internal_topic_replicas import (
-    MIN_ISR,
-    ReplicaCounts,
-    is_fully_replicated,
-    plan_min_insync,
-    plan_more_replicas,
-    wanted_copies,
-)
 from sluice.plan.cluster.volume_limits import group_growing_nodes
 from sluice.plan.kafka_types import Broker, TopicPartition
 from sluice.plan.replicas import broker_removal_and_transfers, throttles
@@ -63,6 +54,7 @@ from sluice.plan.replicas.move_selection import PlacementBrokers, Placements
 from sluice.plan.replicas.reassignment_steps import (
     ObservedReplicas,
     ReassignmentStep,
+    describe_postponed,
     find_lasting_shortage,
     plan_reassignment,
 )
@@ -124,7 +116,10 @@ class ReplicaMover:
         short: list[str] = []
         if kafka.answers and decided.may_move(kafka.gone):
             try:
-                short = await self._internal_topics.advance(cluster, len(observed.desired.staying))
+                brokers = observed.desired.count_brokers(cluster.spec)
+                if kafka.snapshot is not None and observed.desired.leaving:
+                    await self._internal_topics.shrink(cluster, kafka.snapshot, brokers, observed.desired.leaving)
+                short = await self._internal_topics.advance(cluster, brokers)
             except (KafkaError, ClusterNotReadyError) as error:
                 short = [error.message]
         replicas = await self._move(cluster, objects, observed, kafka, decided)
@@ -152,10 +147,14 @@ class ReplicaMover:
                 return add_drains(ReplicaProgress(observed.transfers), observed, drains, cordons)
             rate = (cluster.spec.rebalance or Rebalance()).bytes_per_second
             turn = await self._rebalances.prepare(cluster, kafka.snapshot, observed.transfers)
+            # Moves need samples also while a broker is lost or nodes are restarting, when nothing else takes any.
+            await self.meter.sample_routinely(cluster, kafka.snapshot)
+            traffic = await self._context.traffic.read_rates(cluster)
             async with self._context.clusters.throttle_lock(cluster.key):
                 placed = await self._observe(
                     objects, kafka.snapshot, observed, kafka, drains.accepted, calm=decided.may_move(kafka.gone)
                 )
+                placed = replace(placed, traffic=traffic)
                 # (This takes a second, with tens of thousands of partitions.)
                 step = await asyncio.to_thread(plan_reassignment, turn.restrict(placed), rate, turn.options)
                 leaving = placed.leaving.keys() & observed.desired.broker_ids if step.problem is None else set()
@@ -164,6 +163,8 @@ class ReplicaMover:
                     objects, observed, kafka, admin, drains.accepted.union(leaving), targets
                 )
                 rejected = await self._carry_out(cluster, objects, admin, step)
+            if postponed := [name for name in step.postponed if name not in rejected]:
+                self._context.events.publish(cluster, "Warning", Reason.REASSIGNING, describe_postponed(postponed))
             await self._rebalances.elect(admin, turn, placed, step, has_cold_broker=bool(decided.cold))
             for broker in step.forget:
                 if (body := objects.get("ConfigMap", names.placements(cluster.name, broker))) is not None:
@@ -284,7 +285,7 @@ class ReplicaMover:
         if step.rates:
             await admin.alter_broker_configs(step.rates)
         if step.lists:
-            _raise_first((await admin.alter_topic_configs(step.lists)).values())
+            await alter_all_topic_configs(admin, step.lists)
         changes = {**step.reorder, **step.begin}
         moves: dict[TopicPartition, tuple[int, ...] | None] = {**dict.fromkeys(step.cancel), **changes}
         if moves:
@@ -341,51 +342,6 @@ def _by_topic(record: Placements) -> Mapping[str, Mapping[int, tuple[int, ...]]]
     for name, replicas in record.items():
         by_topic.setdefault(name.topic, {})[name.partition] = replicas
     return by_topic
-
-
-def _raise_first(answers: Iterable[Exception | None]) -> None:
-    for error in answers:
-        if error is not None:
-            raise error
-
-
-class InternalTopics:
-    """Raises the replication factor and min ISR of Kafka's and Sluice's internal topics as a cluster grows."""
-
-    def __init__(self, context: Context) -> None:
-        self._context = context
-        self._complete: dict[Key, tuple[str, Mapping[str, ReplicaCounts]]] = context.index.make_cluster_cache()
-        """UID of each cluster, and the copies that were found there."""
-
-    async def advance(self, cluster: Cluster, brokers: int) -> list[str]:
-        """Add replicas to internal topics that have too few; return the reasons why some can't get more now.
-
-        Once the replicas are in sync, min ISR is raised too. ``brokers``: the number that the spec asks for.
-
-        Raises:
-            KafkaError: Kafka doesn't answer, or refuses.
-            ClusterNotReadyError: the cluster has no addresses or credentials yet.
-        """
-        wanted = wanted_copies(cluster.spec.config, brokers, (ledger.TOPIC, audit.TOPIC, group_snapshots.TOPIC))
-        if self._complete.get(cluster.key) == (cluster.uid, wanted):
-            return []
-        admin = await self._context.clusters.admin_of(cluster.key)
-        topics = (await admin.each_topic(sorted(wanted))).all()
-        if moves := plan_more_replicas(topics, wanted, eligible_brokers(cluster, await admin.describe_cluster())):
-            growing = name_items("topic", sorted({place.topic for place in moves}))
-            message = f"Sluice is adding replicas to {growing}, because the cluster now has more brokers"
-            self._context.events.publish(cluster, "Normal", Reason.REASSIGNING, message)
-            return [
-                str(error) for error in (await change_replica_counts(self._context, cluster, admin, moves)).values()
-            ]
-        if not is_fully_replicated(topics, wanted):
-            return []  # some are being copied, or a broker is missing
-        if present := {name: [MIN_ISR] for name in wanted if name in topics}:
-            changes = plan_min_insync(await admin.describe_topic_configs(present), wanted)
-            if changes:
-                _raise_first((await admin.alter_topic_configs(changes)).values())
-        self._complete[cluster.key] = (cluster.uid, wanted)
-        return []
 
 
 class BrokerRemover:

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.objects import Cluster, Key
+from sluice.api.objects import Cluster
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replicas.traffic_rates import SHORTEST_PERIOD, TrafficMeasurement, measure_traffic
-from sluice.plan.replicas.traffic_samples import FEWEST_INTERVALS, LogAnswers, TrafficHistory
+from sluice.plan.replicas.traffic_rates import SHORTEST_PERIOD, TrafficMeasurement
+from sluice.plan.replicas.traffic_samples import FEWEST_INTERVALS, LogAnswers
 
 _LOG = logging.getLogger(__name__)
 
@@ -27,36 +26,25 @@ _PER_PARTITION: Final = timedelta(milliseconds=2)
 MEASURING: Final = "Sluice is measuring the traffic of the partitions, which takes about half a minute"
 
 
-@dataclass
-class _ClusterSamples:
-    """A cluster's history. ``uid``: the cluster's. ``failure``: the reason that the last sample failed, if it did."""
-
-    uid: str
-    history: TrafficHistory = field(default_factory=TrafficHistory)
-    tried_at: datetime | None = None
-    failure: str | None = None
-
-
 class TrafficMeter:
     """Measures the traffic of each cluster's partitions. The samples are lost when the operator stops."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._samples: dict[Key, _ClusterSamples] = context.index.make_cluster_cache()
 
     async def sample_routinely(self, cluster: Cluster, snapshot: KafkaSnapshot) -> None:
         """Take a sample if one is due, so that a request rarely has to wait."""
-        partitions = len(self._samples_of(cluster).history.slots)
+        partitions = len(self._context.traffic.samples_of(cluster).history.slots)
         await self._sample(cluster, snapshot, max(_ROUTINE, _PER_PARTITION * partitions))
 
     async def read_latest(self, cluster: Cluster) -> TrafficMeasurement | None:
         """The measurement that the samples so far yield; None if there are too few."""
-        return await asyncio.to_thread(measure_traffic, self._samples_of(cluster).history)
+        return await self._context.traffic.samples_of(cluster).measure()
 
     async def measure(self, cluster: Cluster, snapshot: KafkaSnapshot, asked_at: datetime) -> TrafficMeasurement | str:
         """The measurement for a request, or the reason to wait for it. Call this every few seconds until it returns."""
         await self._sample(cluster, snapshot, _QUICK)
-        samples = self._samples_of(cluster)
+        samples = self._context.traffic.samples_of(cluster)
         if samples.failure is not None:
             return f"Sluice can't measure the traffic of the partitions: {samples.failure}"
         measurement = await self.read_latest(cluster)
@@ -65,14 +53,8 @@ class TrafficMeter:
             return MEASURING
         return measurement.explain_incomplete() or measurement
 
-    def _samples_of(self, cluster: Cluster) -> _ClusterSamples:
-        samples = self._samples.get(cluster.key)
-        if samples is None or samples.uid != cluster.uid:
-            samples = self._samples[cluster.key] = _ClusterSamples(cluster.uid)
-        return samples
-
     async def _sample(self, cluster: Cluster, snapshot: KafkaSnapshot, pause: timedelta) -> None:
-        samples, now = self._samples_of(cluster), self._context.clock()
+        samples, now = self._context.traffic.samples_of(cluster), self._context.clock()
         if samples.tried_at is not None and timedelta(0) <= now - samples.tried_at < pause:
             return
         try:
@@ -81,7 +63,7 @@ class TrafficMeter:
             _LOG.info("%s: can't measure the traffic of partitions now: %s", cluster.key, error.message)
             samples.tried_at, samples.failure = now, error.message
             return
-        samples.history = await asyncio.to_thread(samples.history.add, answers)
+        await samples.add(answers)
         samples.tried_at, samples.failure = answers.at, None
 
     async def _ask(self, snapshot: KafkaSnapshot) -> LogAnswers:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from sluice.engine.cluster.replicas.reassignment import InternalTopics
+from sluice.engine.cluster.replicas.internal_topics import InternalTopics
 from sluice.engine.topic.reconciler import TopicReconciler
 from tests.unit.engine.world import CLUSTER, World
 

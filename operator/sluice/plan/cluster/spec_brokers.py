@@ -1,0 +1,32 @@
+"""The brokers that a cluster's spec asks for. Brokers that are leaving still run, but nothing may depend on them."""
+
+from __future__ import annotations
+
+from sluice.api.cluster import MessagingClusterSpec, Role
+from sluice.api.objects import Cluster
+from sluice.plan.cluster.identity import first_id_of
+from sluice.plan.kafka_types import SpecBrokers
+
+
+def count_spec_brokers(spec: MessagingClusterSpec) -> int:
+    """The number of brokers in the spec; 0 for an external cluster."""
+    return sum(pool.replicas for pool in spec.node_pools or () if Role.BROKER in pool.roles)
+
+
+def list_leaving_nodes(cluster: Cluster) -> frozenset[int]:
+    """Ids of the nodes in the status that the spec no longer has, even if their removal is refused."""
+    if cluster.spec.external is not None:
+        return frozenset()
+    pools = {pool.name: pool for pool in cluster.spec.node_pools or ()}
+    leaving = set()
+    for node in cluster.status.nodes:
+        if node.pool not in pools or node.id not in pools[node.pool].node_ids(first_id_of(node.id)):
+            leaving.add(node.id)
+    return frozenset(leaving)
+
+
+def read_spec_brokers(cluster: Cluster) -> SpecBrokers | None:
+    """The number of brokers in the spec, and the leaving ones; None for an external cluster."""
+    if cluster.spec.external is not None:
+        return None
+    return SpecBrokers(count_spec_brokers(cluster.spec), list_leaving_nodes(cluster))

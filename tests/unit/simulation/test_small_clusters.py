@@ -1,0 +1,36 @@
+"""Stories of clusters with fewer than three brokers."""
+
+from tests.simulation.history import story
+from tests.simulation.subjects.cluster import CLUSTER
+
+AUDIT = "sluice-replay-audit"
+
+
+def test_replacing_a_pool_of_a_cluster_with_two_brokers_keeps_the_defaults_and_ends():
+    with story("small", 1) as simulation:
+        simulation.small.scale(brokers=2)
+        assert AUDIT not in simulation.kafka.topics
+        simulation.small.replace_pool(is_audited=True)
+        assert simulation.kafka.find_partition(AUDIT, 0).replicas in ([0, 200], [200, 0])
+
+
+def test_a_broker_leaves_although_an_earlier_release_has_put_a_third_replica_of_the_audit_log_on_it():
+    with story("small", 1) as simulation:
+        simulation.small.scale(brokers=2)
+        cluster = simulation.cluster
+        cluster.layout.brokers.name = "fresh"
+        assert cluster.apply()
+        assert cluster.pass_time(600, until=lambda: len(simulation.kafka.list_serving()) == 3)
+        simulation.kafka.create_topic(AUDIT, 1, {"min.insync.replicas": 2}, placements=[[100, 0, 200]])
+
+        cluster.settle()
+        assert cluster.list_brokers() == [0, 200]
+        assert simulation.kafka.find_partition(AUDIT, 0).min_isr == 1
+        assert not [one for one in simulation.find_notices(CLUSTER) if "spec.replicas" in one.text]
+
+
+def test_internal_topics_follow_a_cluster_down_to_one_broker_and_up_again():
+    with story("small", 1) as simulation:
+        for brokers in (3, 1, 3):
+            simulation.small.scale(brokers=brokers)
+            assert len(simulation.kafka.find_partition("__consumer_offsets", 0).replicas) == brokers
