@@ -349,6 +349,7 @@ class ListenerStatus(Model):
 
     name: str = Field(description="Name of the listener.")
     bootstrap_servers: str = Field(description="Value for `bootstrap.servers`.")
+    authentication: str | None = Field(default=None, description="How clients authenticate at the listener.")
 
 
 class MessagingClusterStatus(Status):

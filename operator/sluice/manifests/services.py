@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from sluice.api.listener import Listener, ListenerType
@@ -45,6 +45,7 @@ def listener_services(
     former_ports: Mapping[str, Sequence[int]],
     *,
     sidecars: bool = False,
+    successors: Collection[str] = (),
 ) -> list[Body]:
     """Build a bootstrap Service for each listener, and a Service for each broker at that listener.
 
@@ -53,14 +54,16 @@ def listener_services(
     refuses connections at once while it has no pod.
 
     ``former_ports`` has, by listener, the old ports that some brokers still advertise. ``sidecars``: the pods have
-    containers beside Kafka.
+    containers beside Kafka. ``successors``: listeners whose port some brokers still have under another name.
     """
     built: list[Body] = []
     for listener in listeners:
         marked = {**labels.cluster_labels(cluster), labels.LISTENER: listener.name}
         name = names.bootstrap_service(cluster, listener.name)
         former = former_ports.get(listener.name, ())
-        spec = _spec(listener, former, labels.brokers_selector(cluster), listener.node_ports.get("bootstrap"))
+        # A named target port fits each pod, also while only some pods have restarted with a new port number.
+        target = listener.port if listener.name in successors else names.client_port(listener.name)
+        spec = _spec(listener, former, target, labels.brokers_selector(cluster), listener.node_ports.get("bootstrap"))
         if sidecars:
             # Kubernetes calls a pod ready only if all its containers are. Without this, a sidecar that fails everywhere
             # would leave clients nowhere to begin. A broker that isn't ready yet refuses them, and they try again.
@@ -70,7 +73,7 @@ def listener_services(
         built.append(_service(name, namespace, marked, owner, spec, common))
         for node in brokers:
             fixed = listener.node_ports.get(str(node.id))
-            spec = _spec(listener, former, labels.node_selector(cluster, node.id), fixed)
+            spec = _spec(listener, former, target, labels.node_selector(cluster, node.id), fixed)
             # Clients are sent to a broker by name: also while it isn't ready yet.
             spec["publishNotReadyAddresses"] = True
             own = {**marked, labels.NODE_ID: str(node.id)}
@@ -80,12 +83,12 @@ def listener_services(
     return built
 
 
-def _spec(listener: Listener, former: Sequence[int], selector: Mapping[str, str], node_port: int | None) -> Body:
-    # A named target port fits each pod, also while only some pods have restarted with a new port number.
-    name = names.client_port(listener.name)
-    ports = [_port(name, listener.port, name)]
+def _spec(
+    listener: Listener, former: Sequence[int], target: int | str, selector: Mapping[str, str], node_port: int | None
+) -> Body:
+    ports = [_port(names.client_port(listener.name), listener.port, target)]
     if listener.type is not ListenerType.NODE_PORT:
-        ports += [_port(f"former-{port}", port, name) for port in former]
+        ports += [_port(f"former-{port}", port, target) for port in former]
     elif node_port is not None:
         ports[0]["nodePort"] = node_port
     # A Gateway finds the broker by a Service of the usual type.

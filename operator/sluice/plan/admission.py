@@ -45,6 +45,7 @@ from sluice.plan.archive.expiry import explain_shorter_keep
 from sluice.plan.archive.spec_checks import list_archive_mistakes
 from sluice.plan.cluster.broker_config import list_replication_refusals
 from sluice.plan.cluster.identity import version_key
+from sluice.plan.cluster.listener_changes import warn_of_listener_changes
 from sluice.plan.cluster.logger_names import warn_of_log_levels
 from sluice.plan.cluster.removed_ids_admission import check_removed_ids
 from sluice.plan.cluster.spec_brokers import count_spec_brokers
@@ -162,6 +163,7 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
     if body["kind"] == "MessagingCluster":
         warnings += [*warn_of_tenant_changes(body, old_body, view.dependents), *warn_of_unapplied_fields(body)]
         warnings += warn_of_pool_zones(body)
+        warnings += warn_of_listener_changes(body, old_body)
         warnings += warn_of_volume_limits(body, old_body)
         warnings += [*check_removed_ids(body, old_body)[1], *warn_of_log_levels(body)]
     elif body["kind"] == "User":

@@ -75,7 +75,7 @@ def test_an_external_cluster_counts_once_its_brokers_are_known() -> None:
 def test_brokers_that_are_only_asked_for_count_too() -> None:
     """So that a cluster's growth and a topic that needs it can be applied in one go."""
     assert broker_count(cluster(5, status={"brokers": 3})) == 5
-    assert broker_count(cluster(3, status={"brokers": 5})) == 5
+    assert broker_count(cluster(3, status={"brokers": 5})) == 3, "brokers that are leaving don't count"
 
 
 def test_a_topic_that_was_let_in_can_still_be_edited_when_brokers_are_fewer() -> None:

@@ -3946,6 +3946,9 @@ spec:
                     bootstrapServers:
                       description: Value for `bootstrap.servers`.
                       type: string
+                    authentication:
+                      type: string
+                      description: How clients authenticate at the listener.
                   required:
                   - name
                   - bootstrapServers

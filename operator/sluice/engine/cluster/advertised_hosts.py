@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from sluice.engine.cluster.objects import ClusterObjects
-from sluice.manifests import labels, names
+from sluice.manifests import labels, names, revision
 from sluice.manifests.metadata import Body
 from sluice.manifests.statefulset import files_of
 
@@ -23,6 +23,20 @@ def hosts_in_use(objects: ClusterObjects) -> dict[str, str]:
     for node_id, name, address in _advertised_addresses(objects):
         hosts[names.broker_service(cluster.name, name, node_id)] = host_of(address)
     return hosts
+
+
+def addresses_of_listener(objects: ClusterObjects, listener: str) -> dict[str, str]:
+    """The ``host:port`` that a listener's clients are sent to, now or after a rollback, by Service name."""
+    cluster = objects.cluster
+    addresses = {
+        names.broker_service(cluster.name, name, node_id): address
+        for node_id, name, address in _advertised_addresses(objects, revision.all_files_of)
+        if name == listener
+    }
+    for entry in cluster.status.listeners:
+        if entry.name == listener:
+            addresses[names.bootstrap_service(cluster.name, listener)] = entry.bootstrap_servers
+    return addresses
 
 
 def listeners_in_use(objects: ClusterObjects) -> list[str]:
@@ -46,11 +60,13 @@ def _read_addresses(objects: ClusterObjects, stateful_set: Body) -> set[str]:
     }
 
 
-def _advertised_addresses(objects: ClusterObjects) -> Iterator[tuple[int, str, str]]:
+def _advertised_addresses(
+    objects: ClusterObjects, list_files: Callable[[Body], set[str]] = files_of
+) -> Iterator[tuple[int, str, str]]:
     """Node id, name of the listener and ``host:port``, from the configurations with which brokers run."""
     for stateful_set in objects.all("StatefulSet"):
         node_id = str((stateful_set["metadata"].get("labels") or {}).get(labels.NODE_ID, ""))
-        configs = [body for name in files_of(stateful_set) if (body := objects.get("ConfigMap", name)) is not None]
+        configs = [body for name in list_files(stateful_set) if (body := objects.get("ConfigMap", name)) is not None]
         for config in configs:
             advertised = _ADVERTISED.search((config.get("data") or {}).get("server.properties", ""))
             for entry in advertised[1].split(",") if advertised and node_id.isdigit() else ():

@@ -14,6 +14,7 @@ from sluice.api.objects import Cluster
 from sluice.engine.cluster.advertised_hosts import hosts_in_use, listeners_in_use
 from sluice.engine.cluster.controllers import former_controllers
 from sluice.engine.cluster.encryption import PoolEncryption
+from sluice.engine.cluster.former_listeners import FormerListeners
 from sluice.engine.cluster.keys.broker_certificate_secrets import WantedFiles
 from sluice.engine.cluster.keys.node_certificate_modes import NodeKeys
 from sluice.engine.cluster.node_properties import ensure_properties
@@ -78,6 +79,7 @@ class NodeBuilder:
         self._routes = GatewayRoutes(objects)
         running = [*objects.all("StatefulSet"), *objects.all("Pod")]
         self._former_ports = former_ports(self._cluster.spec.listeners, running)
+        self._former_listeners = FormerListeners(objects)
         self._served = served_listeners(self._cluster.spec.listeners, running)
 
     async def build(self, planned: NodesToRun, version: str) -> DesiredNodes:
@@ -96,7 +98,7 @@ class NodeBuilder:
         others = filter(
             None,
             [
-                address_problem(where.missing, listeners),
+                address_problem(where.missing, listeners, where.former),
                 orphaned_volumes_problem(orphaned),
                 first_controllers_problem(self._identity, self._cluster.spec.node_pools or []),
             ],
@@ -168,12 +170,19 @@ class NodeBuilder:
         desired = [
             services.nodes_service(name, namespace, self._owner),
             *services.listener_services(
-                name, namespace, listeners, brokers, self._owner, self._former_ports, sidecars=sidecars
+                name,
+                namespace,
+                listeners,
+                brokers,
+                self._owner,
+                self._former_ports,
+                sidecars=sidecars,
+                successors=self._former_listeners.list_successors(brokers),
             ),
         ]
         spared = {str(node.id) for node in leftover}
         await self._routes.load()
-        await self._routes.delete_unused(desired, spared)
+        await self._routes.delete_unused([*desired, *self._former_listeners.list_routed_services(brokers)], spared)
         for body in find_blocking_services(desired, self._objects.all("Service")):
             await self._objects.delete(body)
         known = hosts_in_use(self._objects)
@@ -181,20 +190,24 @@ class NodeBuilder:
             (service := body["metadata"]["name"]): _address(await self._objects.ensure(body), known.get(service))
             for body in desired
         }
+        used = observed.keys() | {body["metadata"]["name"] for body in self._former_listeners.list_services(brokers)}
         for body in self._objects.all("Service"):
             meta = body["metadata"]
-            if meta["name"] not in observed and (meta.get("labels") or {}).get(labels.NODE_ID) not in spared:
+            if meta["name"] not in used and (meta.get("labels") or {}).get(labels.NODE_ID) not in spared:
                 await self._objects.delete(body)
-        return listener_addresses(name, namespace, brokers, listeners, observed)
+        return self._former_listeners.add_to(listener_addresses(name, namespace, brokers, listeners, observed))
 
     async def _network_policy(self) -> None:
         name, namespace, spec = self._cluster.name, self._cluster.namespace, self._cluster.spec
+        ports = chain(
+            [item.port for item in spec.listeners], *self._former_ports.values(), self._former_listeners.ports
+        )
         policy = pdb_and_network_policies.network_policy(
             name,
             namespace,
             operator_namespace=self._context.settings.namespace,
             operator_peers=self._context.settings.operator_peers,
-            client_ports=dict.fromkeys(chain([item.port for item in spec.listeners], *self._former_ports.values())),
+            client_ports=dict.fromkeys(ports),
             client_peers=spec.network_policy.client_peers,
             allowed_namespaces=spec.allowed_namespaces,
             owner=self._owner,

@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Final
 
 from sluice.api.base import Condition, ConditionType
-from sluice.api.cluster import ListenerStatus, MessagingClusterStatus, NodeStatus
+from sluice.api.cluster import MessagingClusterStatus, NodeStatus
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.node_requests import DrainState
 from sluice.api.objects import Cluster
@@ -27,6 +27,7 @@ from sluice.engine.cluster.step_values import (
 from sluice.engine.runtime import conditions
 from sluice.manifests import names
 from sluice.plan.cluster.disk_forecast import assess_full_disk
+from sluice.plan.cluster.former_listeners import list_listener_statuses
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
 from sluice.plan.cluster.readiness import ClusterReadiness, decide_readiness
 from sluice.plan.cluster.restart_gate import NodeHealth, NodesUpToDate, RestartNode, RestartWait
@@ -328,12 +329,8 @@ def _build_ready_conditions(cluster: Cluster, readiness: ClusterReadiness, now: 
 def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingClusterStatus:
     """The status of the nodes and of Kafka, without conditions. Fields that weren't observed keep their values."""
     nodes, kafka, view, before = report.nodes, report.kafka, report.decided.view, cluster.status
-    # While a listener waits for an address, brokers keep the former one. Without its entry it would count as new.
-    bootstrap = {listener.name: listener.bootstrap_servers for listener in before.listeners}
-    bootstrap |= report.observed.desired.addresses.bootstrap
-    # Clients are sent to a new listener only once they can connect to any broker there.
-    served = report.observed.desired.served | {listener_status.name for listener_status in before.listeners}
-    complete = not report.observed.desired.addresses.incomplete
+    desired = report.observed.desired
+    complete = not desired.addresses.incomplete
     has_arrived = view.runs_version(kafka.identity.version) and complete and all(node.ready for node in nodes)
     disks = before.storage if kafka.storage is None else kafka.storage
     full = {node.id: node.full_disk for node in view.nodes}
@@ -344,11 +341,7 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         brokers=len(kafka.brokers) if kafka.description else before.brokers,
         nodes=nodes,
         removed_ids=list(report.observed.removed_ids),
-        listeners=[
-            ListenerStatus(name=listener.name, bootstrap_servers=bootstrap[listener.name])
-            for listener in cluster.spec.listeners
-            if listener.name in bootstrap and listener.name in served
-        ],
+        listeners=list_listener_statuses(cluster.spec.listeners, before.listeners, desired.addresses, desired.served),
         storage=[assess_full_disk(disk, full.get(disk.broker)) for disk in disks],
         stray_folders=list(report.strays.entries),
         unclean_elections=list(kafka.elections.records if kafka.elections else before.unclean_elections),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -13,6 +13,7 @@ from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import ports_of
 from sluice.plan.problem import Problem
+from sluice.plan.text import name_items
 
 
 def find_blocking_services(desired: Sequence[Body], present: Iterable[Body]) -> list[Body]:
@@ -55,6 +56,8 @@ class Addresses:
         hosts: hosts and addresses that certificates of all brokers are valid for, by node id (outside listeners).
         missing: Services that have no address yet, and listeners that no Gateway leads clients to.
         incomplete: brokers that lack an advertised address, or the hosts of their certificates.
+        former: names of listeners that the spec no longer has, but a broker or its revision for a rollback does.
+        abandoned: names of listeners that no broker has, also not in a revision for a rollback.
     """
 
     advertised: Mapping[int, Mapping[str, str]]
@@ -62,6 +65,8 @@ class Addresses:
     hosts: Mapping[int, frozenset[str]]
     missing: Sequence[str] = field(default=())
     incomplete: frozenset[int] = frozenset()
+    former: frozenset[str] = frozenset()
+    abandoned: frozenset[str] = frozenset()
 
 
 def listener_addresses(
@@ -121,35 +126,45 @@ def listener_addresses(
     return Addresses(advertised, bootstrap, by_node, missing, frozenset(incomplete))
 
 
+def group_ports(templates: Iterable[Mapping[str, Any]]) -> dict[str, set[int]]:
+    """The numbers that each named port has in these StatefulSets and pods."""
+    ports: dict[str, set[int]] = {}
+    for body in templates:
+        for port in ports_of(body):
+            ports.setdefault(port["name"], set()).add(port["containerPort"])
+    return ports
+
+
 def former_ports(listeners: Iterable[Listener], running: Iterable[Mapping[str, Any]]) -> dict[str, list[int]]:
     """Old ports that nodes still serve until their restart, by listener name. Clients still use these ports.
-
-    Clients are sent there, and have it in their configuration.
 
     Args:
         running: StatefulSets and pods of the nodes.
     """
-    served: dict[str, set[int]] = {}
-    for body in running:
-        for port in ports_of(body):
-            served.setdefault(port["name"], set()).add(port["containerPort"])
+    served = group_ports(running)
     ports_by_listener = {item.name: served.get(names.client_port(item.name), set()) - {item.port} for item in listeners}
     return {name: sorted(ports) for name, ports in ports_by_listener.items() if ports}
 
 
-def address_problem(missing: Sequence[str], listeners: Iterable[Listener]) -> Problem | None:
-    """The problem of Services that have no address yet; None if none is ``missing``."""
+def address_problem(
+    missing: Sequence[str], listeners: Iterable[Listener], former: Collection[str] = ()
+) -> Problem | None:
+    """The problem of Services that have no address yet; None if none is ``missing``. ``former``: as in `Addresses`."""
     if not missing:
         return None
     assigned = (ListenerType.NODE_PORT, ListenerType.LOAD_BALANCER)
     outside = ", ".join(listener.name for listener in listeners if listener.type in assigned)
-    return Problem(
-        Reason.WAITING_FOR_ADDRESS,
+    message = (
         f"Kubernetes hasn't assigned an address to Service {', '.join(missing[:5])} yet. Sluice doesn't create or "
         "change a broker until its address is known, because the broker advertises that address to clients. Listeners "
-        f"that need an address: {outside}",
-        waiting=True,
+        f"that need an address: {outside}"
     )
+    if former:
+        message += (
+            f". If they need addresses that the Services of the removed {name_items('listener', sorted(former))} "
+            "still use, delete those Services, which disconnects their clients"
+        )
+    return Problem(Reason.WAITING_FOR_ADDRESS, message, waiting=True)
 
 
 def join_host(host: str, port: int) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.objects import Cluster
@@ -19,25 +19,49 @@ def listener_for(cluster: Cluster, authentication: AuthenticationType, present: 
     """Name of the listener at which clients with this authentication connect to a cluster that Sluice runs.
 
     ``present``, the client's current listener, stays as long as it fits. Otherwise a listener that every broker serves
-    comes first, and among these one of type ClusterIP.
+    comes first, and among these one of type ClusterIP. While the brokers don't have that listener yet, or have been
+    rolled back, clients with a certificate or a password use a listener that has left the spec.
     """
     fitting = [found for found in cluster.spec.listeners if found.authentication is authentication]
-    if any(found.name == present for found in fitting):
-        return present
+    if not fitting:
+        return None
     served = {found.name for found in cluster.status.listeners}
-    ranked = sorted(fitting, key=lambda found: (found.name not in served, found.type is not ListenerType.CLUSTER_IP))
-    return ranked[0].name if ranked else None
+    best = min(
+        fitting,
+        key=lambda found: (found.name != present, found.name not in served, found.type is not ListenerType.CLUSTER_IP),
+    )
+    # The audience of a token is known only from the spec.
+    if best.name in served or authentication.by_token:
+        return best.name
+    former = _list_former_listeners(cluster, authentication)
+    return present if present in former else next(iter(former), best.name)
 
 
-def choose_worker_listener(cluster: Cluster, present: tuple[str, AuthenticationType] | None) -> Listener | None:
+def _list_former_listeners(cluster: Cluster, authentication: AuthenticationType) -> list[str]:
+    in_spec = {listener.name for listener in cluster.spec.listeners}
+    return [
+        entry.name
+        for entry in cluster.status.listeners
+        if entry.name not in in_spec and entry.authentication == authentication.value
+    ]
+
+
+class WorkerListener(NamedTuple):
+    """The listener at which workers connect."""
+
+    name: str
+    authentication: AuthenticationType
+
+
+def choose_worker_listener(cluster: Cluster, present: tuple[str, AuthenticationType] | None) -> WorkerListener | None:
     """The listener for a replay's workers, which run inside Kubernetes and can be given a certificate or a password.
 
     One that every broker serves comes first, then one of type ClusterIP, then the one with the ``present`` addresses
-    and authentication of the workers, and then one with TLS.
+    and authentication of the workers, and then one with TLS. A listener that has left the spec is the last resort.
     """
     served = {found.name: found.bootstrap_servers for found in cluster.status.listeners}
     usable = (AuthenticationType.TLS, AuthenticationType.SCRAM_SHA_512)
-    return min(
+    best = min(
         (found for found in cluster.spec.listeners if found.authentication in usable),
         key=lambda found: (
             found.name not in served,
@@ -47,6 +71,12 @@ def choose_worker_listener(cluster: Cluster, present: tuple[str, AuthenticationT
         ),
         default=None,
     )
+    if best is None:
+        return None
+    former = [WorkerListener(name, login) for login in usable for name in _list_former_listeners(cluster, login)]
+    if best.name in served or not former:
+        return WorkerListener(best.name, best.authentication)
+    return min(former, key=lambda found: (served[found.name], found.authentication) != present)
 
 
 def listener_at(cluster: Cluster, bootstrap_servers: str | None) -> str | None:

@@ -19,6 +19,7 @@
 ``replicas.py``    topics and moves; checks of racks, throttles, stray folders and the metric of lag
 ``copying.py``     the time that moves take under the throttle; the check that they don't starve each other
 ``busy_moves.py``  moves of partitions whose traffic competes with them for the throttle
+``listeners.py``   listeners that are renamed or swapped; checks that advertised addresses lead to their brokers
 ``removed_ids.py`` removals from the middle of a pool, also during rolls, drains and the loss of a zone
 ``log_levels.py``  log levels; checks that nodes use them, and of their condition
 =================  ==========================================================================================
@@ -33,6 +34,7 @@ from tests.simulation.subjects.production.cluster import ProductionCluster
 from tests.simulation.subjects.production.copying import Copying
 from tests.simulation.subjects.production.drains import BrokerDrains
 from tests.simulation.subjects.production.episodes import Episodes
+from tests.simulation.subjects.production.listeners import Listeners
 from tests.simulation.subjects.production.log_levels import LogLevels
 from tests.simulation.subjects.production.outages import Outages
 from tests.simulation.subjects.production.removed_ids import RemovedIds
@@ -52,6 +54,7 @@ PRODUCTION = (
     Replicas,
     Copying,
     BusyMoves,
+    Listeners,
     RemovedIds,
     LogLevels,
 )

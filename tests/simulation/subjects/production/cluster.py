@@ -52,6 +52,7 @@ class ProductionCluster(Subject):
         self.config = {"log.retention.hours": "720", "num.replica.fetchers": chance.choice(("1", "2", "2"))}
         soak = {"soakSeconds": chance.choice((0, 0, 0, 60))}
         self.fields = {"version": "4.4.0", "upgrade": {"canary": soak, **soak}, "probe": {"enabled": False}}
+        self.fields["listeners"] = [{"name": "tls", "port": 9093}]
         self.nodes = self.make_nodes(simulation, self.later)
         self.image = PlayedImage(simulation, self.nodes)
         self.read_node = calm_node
@@ -79,8 +80,7 @@ class ProductionCluster(Subject):
 
     def apply(self):
         """Apply what Git has; returns whether Kubernetes accepts it."""
-        listeners = [{"name": "tls", "port": 9093}]
-        spec = {**self.fields, "nodePools": self.layout.write_pools(), "config": self.config, "listeners": listeners}
+        spec = {**self.fields, "nodePools": self.layout.write_pools(), "config": self.config}
         self._quiet_jumps = 0
         return self.simulation.apply(*CLUSTER, spec) is not None
 

@@ -9,7 +9,7 @@ Only the CA that signs is copied to ``ca.crt``. Clients need the CAs above it, w
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
@@ -110,10 +110,11 @@ class CertificateSources:
             return SourceContents(name, absent, absent)
         return SourceContents(name, await self._chain(source, secret))
 
-    async def delete_unused(self) -> None:
-        """Delete Certificates that the spec no longer asks for, and their Secrets unless the spec names them."""
+    async def delete_unused(self, former: Collection[str] = ()) -> None:
+        """Delete Certificates that neither the spec nor ``former`` listeners use, and Secrets that aren't named."""
         sources = sources_of(self._cluster.spec)
         issued = {names.issued_certificate(self._cluster.name, what) for what, src in sources.items() if src.issuer_ref}
+        issued |= {names.issued_certificate(self._cluster.name, listener) for listener in former}
         named = {src.secret_name for src in sources.values()}
         for secret in self._objects.all("Secret"):
             meta = secret["metadata"]
@@ -382,7 +383,8 @@ class ListenerCertificates:
             (item.name, item.certificate) for item in self._cluster.spec.listeners if item.certificate is not None
         ]
         checked = [await self._check_certificate(name, asked, where) for name, asked in asking]
-        roots, lacking, problems = await self._publish(checked, reloaded=reloaded)
+        former = self._read_stored_chains(where.former)
+        roots, lacking, problems = await self._publish(checked, former.values(), reloaded=reloaded)
         chains: dict[str, CertificateChain] = {}
         postponed: set[int] = set()
         notes, switches = [], []
@@ -410,8 +412,8 @@ class ListenerCertificates:
                 notes += [f"listener {listener.name}: {wait.why}", *left_out]
                 switches.append(wait.planned.replace(microsecond=0))
             problems += [_problem(listener.name, defect, chain, stopped, self._now) for defect in found]
-        await self._record(chains)
-        await CertificateSources(self._objects, self._now).delete_unused()
+        await self._record(former | chains)
+        await CertificateSources(self._objects, self._now).delete_unused(where.former)
         valid = {name: chain for name, chain in chains.items() if chain.valid_at(self._now)}
         return PresentedCertificates(
             {name: KeyPair(chain.presented_pem, chain.key_pem) for name, chain in valid.items()},
@@ -425,6 +427,16 @@ class ListenerCertificates:
             notes,
             min(switches, default=None),
         )
+
+    def _read_stored_chains(self, listeners: Collection[str]) -> dict[str, CertificateChain]:
+        """The certificates that brokers present at these listeners, as far as they have their own."""
+        files = self._objects.read_secret(self._name)
+        chains = {}
+        for listener in listeners:
+            chain = stored_chain(files.get(f"{listener}.key", ""), files.get(f"{listener}.crt", ""), self._now)
+            if chain is not None:
+                chains[listener] = chain
+        return chains
 
     def _source(self, listener: str, asked: ListenerCertificate) -> str:
         return asked.secret_name or names.issued_certificate(self._cluster.name, listener)
@@ -441,8 +453,7 @@ class ListenerCertificates:
 
     async def _check_certificate(self, listener: str, asked: ListenerCertificate, where: Addresses) -> _CheckedListener:
         hosts = self._hosts(listener, asked, where)
-        files = self._objects.read_secret(self._name)
-        current = stored_chain(files.get(f"{listener}.key", ""), files.get(f"{listener}.crt", ""), self._now)
+        current = self._read_stored_chains([listener]).get(listener)
         checked = _CheckedListener(listener, asked, hosts, current)
         if not hosts.brokers or (where.incomplete and checked.current is None):
             return checked  # the names aren't known yet, which is reported as a missing address
@@ -455,7 +466,7 @@ class ListenerCertificates:
         return replace(checked, taken=choice.taken, report=offer.to_report(choice.defect))
 
     async def _publish(
-        self, checked: Sequence[_CheckedListener], *, reloaded: bool
+        self, checked: Sequence[_CheckedListener], former: Collection[CertificateChain], *, reloaded: bool
     ) -> tuple[dict[str, TrustedRoot], dict[str, SecretsWithoutCa], list[Problem]]:
         """Record the roots that clients need. Returns them, Users who lack them, and why they can't be recorded."""
         recorded = client_trust.recorded_roots(self._objects)
@@ -463,7 +474,8 @@ class ListenerCertificates:
         needed = {
             chain.root.pem for listener in checked for chain in (listener.current, listener.taken) if chain is not None
         }
-        roots = company_pki.next_roots(recorded, needed, self._now, reloaded=reloaded)
+        presented = {chain.root.pem for chain in former}
+        roots = company_pki.next_roots(recorded, needed | presented, self._now, reloaded=reloaded)
         # (A root that is in use already needn't be followed into Users' Secrets.)
         coming = needed - {listener.current.root.pem for listener in checked if listener.current is not None}
         lacking = dict.fromkeys(needed, SecretsWithoutCa())

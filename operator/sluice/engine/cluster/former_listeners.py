@@ -1,0 +1,81 @@
+"""What clients still need of the listeners that have left the spec (`sluice.plan.cluster.former_listeners`)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from sluice.engine.cluster.advertised_hosts import addresses_of_listener
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.manifests import labels, names
+from sluice.manifests.metadata import Body
+from sluice.manifests.node import Node
+from sluice.plan.cluster.addresses import Addresses, group_ports
+from sluice.plan.cluster.former_listeners import (
+    FormerListener,
+    has_address,
+    list_broker_templates,
+    list_successors,
+)
+
+
+class FormerListeners:
+    """A cluster's former listeners at the start of a reconciliation."""
+
+    def __init__(self, objects: ClusterObjects) -> None:
+        self._objects = objects
+        self._listeners = objects.cluster.spec.listeners
+        templates = list_broker_templates([*objects.all("StatefulSet"), *objects.all("Pod")])
+        ports = group_ports(templates)
+        known = {entry.name for entry in objects.cluster.status.listeners}
+        known.update(filter(None, map(_listener_of, objects.all("Service"))))
+        in_use = {name for name in known if names.client_port(name) in ports}
+        # Without any StatefulSet or pod, nothing is known of the brokers' listeners.
+        self._abandoned = frozenset(known - in_use) if templates else frozenset()
+        self._former = [
+            FormerListener(name, frozenset(ports[names.client_port(name)]), addresses_of_listener(objects, name))
+            for name in sorted(in_use - {listener.name for listener in self._listeners})
+        ]
+
+    @property
+    def _names(self) -> frozenset[str]:
+        return frozenset(listener.name for listener in self._former)
+
+    @property
+    def ports(self) -> list[int]:
+        """The ports that the NetworkPolicy has to leave open for them."""
+        return sorted({port for listener in self._former for port in listener.ports})
+
+    def list_successors(self, brokers: Sequence[Node]) -> set[str]:
+        """Names of the listeners whose Services also serve the clients of a former listener."""
+        return list_successors(self._listeners, self._former, [node.id for node in brokers])
+
+    def list_services(self, brokers: Sequence[Node]) -> list[Body]:
+        """Their bootstrap Services, and their Services of these brokers."""
+        former = self._names
+        ids = {None, *(str(node.id) for node in brokers)}
+        return [
+            body
+            for body in self._objects.all("Service")
+            if _listener_of(body) in former and body["metadata"]["labels"].get(labels.NODE_ID) in ids
+        ]
+
+    def list_routed_services(self, brokers: Sequence[Node]) -> list[Body]:
+        """The Services that keep their TLSRoutes. A Gateway can use only one route for each host name and port."""
+        ids = [node.id for node in brokers]
+        taken = {
+            service
+            for old in self._former
+            for service, address in old.addresses.items()
+            if any(has_address(listener, address, ids) for listener in self._listeners)
+        }
+        return [body for body in self.list_services(brokers) if body["metadata"]["name"] not in taken]
+
+    def add_to(self, addresses: Addresses) -> Addresses:
+        """The addresses, with the names of the former listeners and of those that no broker has."""
+        return replace(addresses, former=self._names, abandoned=self._abandoned)
+
+
+def _listener_of(service: Body) -> str | None:
+    name: str | None = (service["metadata"].get("labels") or {}).get(labels.LISTENER)
+    return name

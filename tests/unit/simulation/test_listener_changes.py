@@ -1,0 +1,53 @@
+"""Stories of listeners that leave the spec while brokers still advertise them."""
+
+from sluice.api.objects import Key
+from tests.simulation.history import story
+from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from tests.simulation.subjects.users.credentials import read_secret
+
+SEED = 3
+
+
+def create_user(simulation, name):
+    user = Key("User", CLUSTER.namespace, name)
+    assert simulation.apply(*user, {"clusterRef": CLUSTER_REF, "authentication": "TLS"})
+    assert simulation.cluster.pass_time(300, until=lambda: simulation.is_ready(user))
+    return user
+
+
+def read_servers(simulation, user):
+    secret = simulation.kubernetes.peek("Secret", user.namespace, simulation.get_status(user)["secretName"])
+    return read_secret(secret)["bootstrap.servers"]
+
+
+def await_rollback(simulation):
+    assert simulation.cluster.pass_time(
+        7200, until=lambda: simulation.get_status(CLUSTER).get("upgrade", {}).get("phase") == "RolledBack"
+    )
+
+
+def test_a_renamed_listener_keeps_its_clients_through_a_rollback_and_hands_them_over_in_the_end():
+    with story("production", SEED) as simulation:
+        old = simulation.listeners.list_published()
+        early = create_user(simulation, "early")
+        simulation.listeners.replace_listener(changes_port=True, is_broken=True, restarted=0)
+        assert [one for one in simulation.notices if "listener tls is no longer in the spec" in one.text]
+        await_rollback(simulation)
+        assert simulation.listeners.list_published() == old
+        late = create_user(simulation, "late")
+        assert read_servers(simulation, early) == read_servers(simulation, late) == old["tls"]
+
+        simulation.changes.put_back()
+        simulation.cluster.settle()
+        new = simulation.listeners.list_published()["tls1"]
+        assert simulation.cluster.pass_time(600, until=lambda: read_servers(simulation, early) == new)
+
+
+def test_a_renamed_listener_that_keeps_its_node_ports_stays_reachable_through_a_rollback():
+    with story("production", SEED) as simulation:
+        simulation.listeners.use_node_ports()
+        simulation.cluster.settle()
+        simulation.listeners.replace_listener(changes_port=False, is_broken=True, restarted=0)
+        await_rollback(simulation)
+        assert simulation.kubernetes.peek("Service", CLUSTER.namespace, "demo-outside-bootstrap") is None
+        assert simulation.listeners.list_published() == {"outside": "nodes.example.com:30000"}
