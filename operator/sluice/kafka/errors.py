@@ -26,6 +26,8 @@ class KafkaError(Exception):
         self.code = code
         self.cluster: str | None = None
         """The cluster that the error is about, if the message names it."""
+        self.is_logged = False
+        """Whether the log already reports the outage that caused this error."""
 
     @property
     def may_last(self) -> bool:
@@ -58,6 +60,7 @@ def name_cluster_in_errors(cluster: str | None) -> Iterator[None]:
         if isinstance(error, KafkaRefusedError):
             wrapped = KafkaRefusedError(error.reason, message, code=error.code)
         wrapped.cluster = cluster
+        wrapped.is_logged = error.is_logged
         raise wrapped from error
 
 

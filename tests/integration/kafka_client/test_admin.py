@@ -12,6 +12,9 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
+from sluice.api.objects import Key
+from sluice.engine.runtime.index import Index
+from sluice.engine.runtime.kafka_clients import KafkaClients
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
@@ -20,6 +23,7 @@ from sluice.plan.kafka_types import NewTopic, OffsetAndTime, TopicPartition
 from sluice.versions import KAFKA_VERSIONS, METADATA_LEVELS
 from tests.integration.support.waiting import eventually
 from tests.support.kafka import KafkaCluster, start_cluster
+from tests.support.operator_log import capture_operator_log
 
 
 class Fenced(Exception):
@@ -183,9 +187,15 @@ async def test_a_fenced_client_reads_but_does_not_write(kafka: KafkaCluster) -> 
     await admin.close()
 
 
-async def test_old_brokers_of_a_cluster_that_moved_are_forgotten(tmp_path: Path) -> None:
-    with start_cluster(tmp_path / "three", brokers=3) as kafka:
-        admin = KafkaAdmin(settings(kafka))
+async def test_a_client_outlives_its_brokers_and_the_log_reports_the_outage_once(tmp_path: Path) -> None:
+    with start_cluster(tmp_path / "three", brokers=3) as kafka, capture_operator_log("INFO") as read_log:
+        key = Key("MessagingCluster", "kafka", "three")
+        metadata = {"namespace": key.namespace, "name": key.name, "uid": "1", "resourceVersion": "1"}
+        metadata["creationTimestamp"] = "2026-11-01T00:00:00Z"
+        spec = {"external": {"bootstrapServers": kafka.bootstrap.split(",")}}
+        index = Index()
+        index.put({"kind": key.kind, "metadata": metadata, "spec": spec})
+        admin = await KafkaClients(None, index, KafkaAdmin).admin_of(key)
         assert len((await admin.describe_cluster()).active_brokers) == 3
         kafka.kill(1)
 
@@ -198,10 +208,12 @@ async def test_old_brokers_of_a_cluster_that_moved_are_forgotten(tmp_path: Path)
         await eventually(two)
         results = await admin.create_topics([NewTopic("still-works", 1, 2)])
         assert results == {"still-works": None}
+        assert read_log() == []
         for node in kafka.nodes:
             kafka.kill(node)
-        with pytest.raises(KafkaUnreachableError):
-            await admin.describe_cluster()
+        for _ in range(3):
+            with pytest.raises(KafkaUnreachableError):
+                await admin.describe_cluster()
         for server in kafka.nodes.values():
             server.launch()
         await asyncio.to_thread(kafka.wait_ready)
@@ -214,6 +226,10 @@ async def test_old_brokers_of_a_cluster_that_moved_are_forgotten(tmp_path: Path)
 
         await eventually(three)
         await admin.close()
+        lost, back = read_log()
+        assert lost["level"] == "WARNING"
+        assert lost["message"].startswith(f"{key} can't be reached")
+        assert back["message"] == f"{key} can be reached again"
 
 
 async def test_who_is_not_trusted_is_told_why(kafka_tls: KafkaCluster) -> None:

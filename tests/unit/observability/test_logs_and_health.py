@@ -17,6 +17,7 @@ from sluice.api.objects import Key
 from sluice.observability.health import HealthServer
 from sluice.observability.logs import JsonFormatter, reconcile_id
 from sluice.observability.metrics import Metrics
+from tests.support.operator_log import capture_operator_log
 
 
 def line(**extra: object) -> dict[str, object]:
@@ -50,6 +51,21 @@ def test_an_exception_stays_on_the_line() -> None:
     except ValueError:
         record = logging.LogRecord("x", logging.ERROR, "f", 1, "failed", (), sys.exc_info())
     assert "ValueError" in json.loads(JsonFormatter().format(record))["exception"]
+
+
+def log_like_the_kafka_library(level):
+    with capture_operator_log(level) as read_log:
+        logging.getLogger("kafka.net.transport").error("ECONNREFUSED")
+        logging.getLogger("kafka.cluster").warning("no metadata")
+        logging.getLogger("kafka.net.connection").debug("a request with credentials")
+        logging.getLogger("sluice.kafka.admin").warning("our own")
+        return [(written["level"], written["message"]) for written in read_log()]
+
+
+def test_errors_of_the_kafka_library_are_debug_lines_and_its_requests_are_never_logged() -> None:
+    own = ("WARNING", "our own")
+    assert log_like_the_kafka_library("INFO") == [own]
+    assert log_like_the_kafka_library("DEBUG") == [("DEBUG", "ECONNREFUSED"), ("DEBUG", "no metadata"), own]
 
 
 async def test_a_failing_check_is_named_and_answered_with_503() -> None:

@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final
 
 from sluice.api.base import ClusterReference
@@ -29,6 +30,7 @@ from sluice.engine.runtime.errors import (
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.token_logins import TokenLogins
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.tokens import OAUTHBEARER
 from sluice.kube.client import Kube
@@ -88,6 +90,7 @@ class KafkaClients:
         self._connections: dict[Key, _Connection] = {}
         self._locks: dict[Key, asyncio.Lock] = {}
         self._throttling: dict[Key, asyncio.Lock] = {}
+        self._unreachable: set[Key] = set()
         self._retired: deque[tuple[float, KafkaAdmin]] = deque()
         """Clients that were replaced, and when. A reconciliation that still has one connects with it again."""
 
@@ -189,6 +192,7 @@ class KafkaClients:
         self.tokens.forget(key)
         self._locks.pop(key, None)
         self._throttling.pop(key, None)
+        self._unreachable.discard(key)
         if (connection := self._connections.pop(key, None)) is not None:
             await self._retire(connection.admin)
 
@@ -200,6 +204,7 @@ class KafkaClients:
         await self._close_retired(before=math.inf)
 
     async def _retire(self, admin: KafkaAdmin) -> None:
+        admin.on_connect = lambda _: None  # its addresses and credentials may be outdated
         self._retired.append((self._monotonic(), admin))
         await admin.close()
 
@@ -263,10 +268,23 @@ class KafkaClients:
             if known is not None:
                 _LOG.info("%s: addresses or credentials have changed, connecting again", cluster.key)
             new_connection = _Connection(settings, self._make(settings), now)
+            new_connection.admin.on_connect = partial(self._log_reachability, cluster.key)
             self._connections[cluster.key] = new_connection
             if known is not None:
                 await self._retire(known.admin)
             return new_connection.admin
+
+    def _log_reachability(self, key: Key, error: KafkaUnreachableError | None) -> None:
+        """Log the start and the end of an outage, however many attempts to connect fail in between."""
+        extra = {"kind": key.kind, "namespace": key.namespace, "object": key.name}
+        if error is not None:
+            if key not in self._unreachable:
+                _LOG.warning("%s can't be reached, and Sluice keeps trying: %s", key, error, extra=extra)
+            self._unreachable.add(key)
+            error.is_logged = True
+        elif key in self._unreachable:
+            self._unreachable.remove(key)
+            _LOG.info("%s can be reached again", key, extra=extra)
 
     async def _read_own_settings(self, cluster: Cluster) -> ConnectionSettings:
         """Connection settings for a cluster that Sluice runs: mTLS to the internal listener, as the operator."""

@@ -374,7 +374,9 @@ class ReconcileLoop:
 
 def log_failure(logger: logging.Logger, subject: str, error: Exception, extra: Mapping[str, Any] | None = None) -> None:
     """Log a warning for a server that fails or is slow, and an error with its traceback for what nobody foresaw."""
-    if isinstance(error, (KafkaUnreachableError, KubeError, TimeoutError, ArchiveError)):
+    if isinstance(error, KafkaUnreachableError) and error.is_logged:
+        logger.debug("%s: %s", subject, error, extra=extra)
+    elif isinstance(error, (KafkaUnreachableError, KubeError, TimeoutError, ArchiveError)):
         logger.warning("%s: %s", subject, str(error) or type(error).__name__, extra=extra)
     else:
         logger.error("%s: %s: %s", subject, type(error).__name__, error, extra=extra, exc_info=error)

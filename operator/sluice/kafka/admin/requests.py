@@ -156,10 +156,12 @@ class RequestChannel:
             on_request: called with the type of each request sent, such as ``CreateTopics``.
         """
         self.settings = settings
+        self.on_connect: Callable[[KafkaUnreachableError | None], None] = lambda _: None
+        """Called after each attempt to connect to the cluster, with the error if no broker could be reached."""
         self._fence = fence
         self._on_request = on_request
         self._manager: ConnectionManager | None = None
-        self._connecting = ConnectionAttempt(self._connect)
+        self._connecting = ConnectionAttempt(self._connect_and_report)
         self._coordinators: dict[tuple[int, str], int] = {}
         self._used_coordinators: set[tuple[int, str]] = set()
         self._prune_coordinators_at: float | None = None
@@ -371,6 +373,15 @@ class RequestChannel:
         if self._manager is not None and self._manager.network.has_crashed:
             self._manager = None  # its thread has died
         return self._manager or await self._connecting.result()
+
+    async def _connect_and_report(self) -> ConnectionManager:
+        try:
+            manager = await self._connect()
+        except KafkaUnreachableError as error:
+            self.on_connect(error)
+            raise
+        self.on_connect(None)
+        return manager
 
     async def _connect(self) -> ConnectionManager:
         settings = self.settings

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -11,7 +12,9 @@ import pytest
 from sluice.api.base import ClusterReference
 from sluice.engine.runtime.errors import ClusterNotFoundError, ClusterNotReadyError, ClusterRefusesNamespaceError
 from sluice.engine.runtime.kafka_clients import KafkaClients
+from sluice.engine.runtime.loop import log_failure
 from sluice.engine.runtime.settings import Settings
+from sluice.kafka.errors import KafkaUnreachableError, name_cluster_in_errors
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.token_sources import AwsIam, AwsKeys
 from sluice.kafka.tokens import Token
@@ -300,3 +303,33 @@ async def test_a_refused_token_is_replaced_for_the_same_client_and_renewal_ends_
         clients.invalidate(CLUSTER)
         await clients.connect(REF, "kafka")
     await until(lambda: asyncio.all_tasks() == before)
+
+
+async def test_an_outage_is_logged_once_although_the_addresses_change_and_many_objects_fail(world, clients, caplog):
+    caplog.set_level(logging.INFO, "sluice")
+
+    async def use(address):
+        put_cluster(world, {"external": {"bootstrapServers": [address]}})
+        clients.invalidate(CLUSTER)
+        admin = await clients.admin_of(CLUSTER)
+        await admin.describe_cluster()
+        return admin
+
+    def list_lines():
+        return [(line.levelname, line.message) for line in caplog.records if "have changed" not in line.message]
+
+    for address in ("gone:9092", "gone:9092", "also-gone:9092"):
+        with pytest.raises(KafkaUnreachableError) as failure, name_cluster_in_errors("the source"):
+            await use(address)
+        log_failure(logging.getLogger("sluice"), "Topic kafka/orders", failure.value)
+    cause = "Kafka at gone:9092 can't be reached: no answer"
+    lost = ("WARNING", f"MessagingCluster kafka/demo can't be reached, and Sluice keeps trying: {cause}")
+    assert list_lines() == [lost]
+
+    replaced = await clients.admin_of(CLUSTER)
+    world.add_kafka("k:9092")
+    await use("k:9092")
+    await use("k:9092")
+    with pytest.raises(KafkaUnreachableError):
+        await replaced.describe_cluster()
+    assert list_lines() == [lost, ("INFO", "MessagingCluster kafka/demo can be reached again")]
