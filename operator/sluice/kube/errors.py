@@ -27,6 +27,11 @@ class KubeError(Exception):
         return self.code in (400, 403, 422) and not self.namespace_terminating
 
     @property
+    def is_webhook_failure(self) -> bool:
+        """Whether an admission webhook can't be reached. The API server has no code or reason of its own for that."""
+        return self.code == 500 and "failed calling webhook" in str(self)
+
+    @property
     def namespace_terminating(self) -> bool:
         """Whether the refusal is because the namespace is being deleted."""
         causes = (self.body.get("details") or {}).get("causes") or ()

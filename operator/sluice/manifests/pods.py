@@ -96,11 +96,21 @@ def needs_of(body: Mapping[str, Any]) -> frozenset[PodDependency]:
     if name := spec.get("serviceAccountName"):
         needs.add(PodDependency("ServiceAccount", name))
     for volume in spec.get("volumes") or ():
-        if volume["name"] not in OWN_VOLUMES and not volume["name"].startswith(OWN_PREFIX):
+        if not _is_own_volume(volume):
             needs.update(_needs_of_volume(volume))
     for container in (*(spec.get("initContainers") or ()), *(spec.get("containers") or ())):
         needs.update(_needs_of_container(container))
     return frozenset(needs)
+
+
+def own_needs_of(body: Mapping[str, Any]) -> frozenset[PodDependency]:
+    """The claim, ConfigMaps and Secrets that Sluice creates for the pod of a StatefulSet, except optional ones."""
+    volumes = filter(_is_own_volume, pod_spec(body).get("volumes") or ())
+    return frozenset(need for volume in volumes for need in _needs_of_volume(volume) if not need.key)
+
+
+def _is_own_volume(volume: Mapping[str, Any]) -> bool:
+    return bool(volume["name"] in OWN_VOLUMES or volume["name"].startswith(OWN_PREFIX))
 
 
 def _needs_of_volume(volume: Mapping[str, Any]) -> Iterator[PodDependency]:

@@ -10,7 +10,7 @@ from sluice.api.certificates import Subject
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.clients_ca import ClientsIssuer, describe_further_cas
-from sluice.engine.cluster.keys.authority import KeySecret, unusable_ca_error
+from sluice.engine.cluster.keys.authority import KeySecret, unusable_ca_error, write_client_secret
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
@@ -66,15 +66,14 @@ class ClusterCertificates:
         self.trusted_clients_pem = await issuer.hand_over(self.clients_ca, clients_in_use)
         before = self._objects.read_secret(names.ca_cert_secret(name)).get("ca.crt", "")
         published = with_issuers("\n".join([self.cluster_ca.cert_pem, *self._trust.former]), before)
-        await self._objects.ensure(self._objects.owned_secret(names.ca_cert_secret(name), {"ca.crt": published}))
+        await write_client_secret(self._objects, names.ca_cert_secret(name), {"ca.crt": published})
         stored = self._objects.read_secret(names.operator_secret(name))
         # If this Secret was deleted with the CA, the operator can use a node's certificate, which nodes accept.
         known = [KeyPair(stored.get("tls.crt", ""), stored.get("tls.key", ""))]
         known += [keys.pair for keys in self._running.values()]
         pair = self._leaf(names.operator_secret(name), known, names.OPERATOR_PRINCIPAL, frozenset())
         data = {"tls.crt": pair.cert_pem, "tls.key": pair.key_pem, "ca.crt": published}
-        await self._objects.ensure(self._objects.owned_secret(names.operator_secret(name), data))
-        if data != stored:
+        if await write_client_secret(self._objects, names.operator_secret(name), data):
             self._context.clusters.invalidate(self._cluster.key)
 
     @property
@@ -165,8 +164,8 @@ class ClusterCertificates:
             raise UserError(
                 Reason.IDENTITY_MISMATCH,
                 f"Secret {name}, which contains the CA that nodes and clients trust, is missing: restore it from a "
-                "backup. Until then Sluice changes nothing, because clients wouldn't trust a new CA. To get a new CA "
-                f"anyway, delete Secret {certificates_name} too",
+                "backup. Until then Sluice issues no certificates, because clients wouldn't trust a new CA. To get a "
+                f"new CA anyway, delete Secret {certificates_name} too",
             )
 
     async def _authority(self, name: str, common_name: str, copy: KeyPair | None = None) -> KeyPair:

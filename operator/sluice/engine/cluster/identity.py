@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 import uuid
+from contextlib import nullcontext
 from dataclasses import replace
 
 from sluice.api.reasons import Reason
@@ -45,9 +46,10 @@ async def ensure_identity(context: Context, objects: ClusterObjects) -> ClusterI
                 new_identity = identity.make_identity(
                     cluster.name, cluster.namespace, pools, first_version(cluster.spec), _random_id
                 )
-            body = await objects.create(
-                objects.retained_secret(names.identity_secret(cluster.name), new_identity.data())
-            )
+            body = objects.retained_secret(names.identity_secret(cluster.name), new_identity.data())
+            # An identity from the volumes is the same each time, so running nodes can be looked after without it.
+            with objects.attempt() if volumes else nullcontext():
+                body = await objects.create(body)
         else:
             objects.refuse_foreign(body)
         stored = identity.parse_identity(decode_secret(body))
@@ -72,7 +74,12 @@ async def ensure_identity(context: Context, objects: ClusterObjects) -> ClusterI
         stored = await record_identity(objects, again)
     firsts = identity.assign_first_ids(stored.pools, pools)
     if firsts != stored.pools:
-        stored = await record_identity(objects, replace(stored, pools=firsts))
+        new_pools = frozenset(firsts.keys() - stored.pools.keys())
+        stored = replace(stored, pools=firsts)
+        with objects.attempt() as recording:
+            await record_identity(objects, stored)
+        if recording.failed:
+            objects.unrecorded_pools = new_pools
     return stored
 
 

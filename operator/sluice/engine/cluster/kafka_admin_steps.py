@@ -30,9 +30,10 @@ from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.orphaned_principals import OrphanedAccess
 from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
-from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.plan.cluster import identity
 from sluice.plan.cluster.restart_gate import NodeHealth
+from sluice.plan.problem import Problem
 from sluice.plan.replicas import broker_removal_and_transfers
 
 BRIEF_OUTAGE: Final = timedelta(seconds=10)
@@ -75,9 +76,11 @@ class RunningKafka:
             away, gone = self._absences(cluster, objects, observed, serving)
             snapshot = KafkaSnapshot(admin)
             view = replace(view, description=description, snapshot=snapshot, away=away, gone=gone)
+            # A request that Kafka or Kubernetes refuses ends only its own step.
             if not view.identity.bootstrapped and identity.is_quorum_complete(view.identity, quorum):
-                known = await record_identity(objects, replace(view.identity, bootstrapped=True))
-                view = replace(view, identity=known)
+                with objects.attempt():
+                    known = await record_identity(objects, replace(view.identity, bootstrapped=True))
+                    view = replace(view, identity=known)
             if view.identity.bootstrapped:
                 votes = await settle_votes(objects, admin, observed.desired, quorum)
                 for change in votes.changes:
@@ -91,24 +94,32 @@ class RunningKafka:
             is_requested = cluster.status.restart is not None and cluster.status.restart.is_open
             if changing or is_requested or await disruption_budget.needs_restart_gate(objects, snapshot, quorum):
                 view = replace(view, state=await kafka_state(snapshot, description, quorum))
-            storage = await self.disks.measure(cluster, snapshot, serving, is_moving=bool(config.rates))
-            view = replace(view, storage=storage)
-            elections = await run_unclean_elections(self._context, cluster, admin, description)
-            view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])
+            with objects.attempt():
+                storage = await self.disks.measure(cluster, snapshot, serving, is_moving=bool(config.rates))
+                view = replace(view, storage=storage)
+            with objects.attempt():
+                elections = await run_unclean_elections(self._context, cluster, admin, description)
+                view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])
             former = [node.name for node in observed.desired.leftover]
             unready = [node.name for node in observed.view.nodes if node.health is not NodeHealth.READY]
-            view = await finalise_features(
-                self._context, cluster, objects, admin, view, former, at_rest=observed.view.at_rest, unready=unready
-            )
+            with objects.attempt():
+                view = await finalise_features(
+                    self._context, cluster, objects, admin, view, former, at_rest=observed.view.at_rest, unready=unready
+                )
             for leftovers in self._leftovers:
-                await leftovers.sweep(cluster, admin)
-            await self._context.audit.check(cluster, admin)
-            view = replace(view, notes=await self._orphans.remove_due(cluster, admin))
+                with objects.attempt():
+                    await leftovers.sweep(cluster, admin)
+            with objects.attempt():
+                await self._context.audit.check(cluster, admin)
+            with objects.attempt():
+                view = replace(view, notes=await self._orphans.remove_due(cluster, admin))
             self._silent_since.pop(cluster.key, None)
-        except (KafkaUnreachableError, ClusterNotReadyError) as error:
+        except (KafkaError, ClusterNotReadyError) as error:
             silence = self._context.clock() - self._silent_since.setdefault(cluster.key, began)
             brief_outage = silence < BRIEF_OUTAGE and conditions.is_ready(cluster)
             view = replace(view, unreachable=error.message, brief_outage=brief_outage, may_answer=silence < SILENCE)
+            if isinstance(error, KafkaRefusedError):
+                view = replace(view, problems=[*view.problems, Problem(error.reason, error.message)])
             self.disks.clear_metrics(cluster.key)
         self._probing.update(cluster)
         return view

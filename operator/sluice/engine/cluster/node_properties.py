@@ -10,14 +10,18 @@ from sluice.manifests.node_files import CONFIG_PART, PROPERTIES
 from sluice.plan.cluster.thread_counts import with_thread_counts
 
 
-async def ensure_properties(objects: ClusterObjects, node: Node, properties: str) -> Body:
-    """Apply the ConfigMap with the configuration that the spec asks for, and return it.
+def build_properties(objects: ClusterObjects, node: Node, properties: str) -> Body:
+    """The ConfigMap with the configuration that the spec asks for."""
+    owner = objects.cluster.owner_reference()
+    return node_files.config_map(node, properties, owner, named_after=with_thread_counts(properties, {}))
+
+
+async def ensure_properties(objects: ClusterObjects, node: Node, wanted: Body) -> None:
+    """Apply a ConfigMap of `build_properties`.
 
     The node's other ConfigMaps get the same thread counts, since it starts with one of them until it is upgraded, and
     after a rollback.
     """
-    owner = objects.cluster.owner_reference()
-    wanted = node_files.config_map(node, properties, owner, named_after=with_thread_counts(properties, {}))
     present = objects.get("ConfigMap", wanted["metadata"]["name"])
     if present is None or not present.get("immutable"):
         await objects.ensure(wanted)
@@ -32,7 +36,6 @@ async def ensure_properties(objects: ClusterObjects, node: Node, properties: str
             text = other["data"][PROPERTIES]
             if (updated := with_thread_counts(text, objects.cluster.spec.config)) != text:
                 await objects.patch(other, {"data": {PROPERTIES: updated}})
-    return wanted
 
 
 def _is_config_of(config_map: Body, node: Node) -> bool:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from itertools import chain
 from typing import Any, Final, TypeVar
@@ -16,12 +17,13 @@ from sluice.engine.cluster.controllers import former_controllers
 from sluice.engine.cluster.encryption import PoolEncryption
 from sluice.engine.cluster.former_listeners import FormerListeners
 from sluice.engine.cluster.keys.broker_certificate_secrets import WantedFiles
+from sluice.engine.cluster.keys.company_pki import PresentedCertificates
 from sluice.engine.cluster.keys.node_certificate_modes import NodeKeys
-from sluice.engine.cluster.node_properties import ensure_properties
+from sluice.engine.cluster.node_properties import build_properties, ensure_properties
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import find_missing_needs
 from sluice.engine.cluster.step_values import DesiredNodes
-from sluice.engine.cluster.tls_routes import GatewayRoutes
+from sluice.engine.cluster.tls_routes import GatewayRoutes, RoutesResult
 from sluice.engine.cluster.token_keys import read_token_keys
 from sluice.engine.cluster.volume_claims import ensure_claims
 from sluice.engine.runtime.reconciler import Context
@@ -29,6 +31,7 @@ from sluice.engine.runtime.settings import Settings
 from sluice.manifests import labels, names, node_files, pdb_and_network_policies, revision, services, statefulset
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
+from sluice.manifests.pods import PodDependency, own_needs_of
 from sluice.plan.certificates import node_names
 from sluice.plan.cluster import broker_config, volumes
 from sluice.plan.cluster.addresses import (
@@ -77,13 +80,23 @@ class NodeBuilder:
         self._encryption = encryption
         self._cluster: Cluster = objects.cluster
         self._routes = GatewayRoutes(objects)
+        self._tokens = broker_settings(self._cluster, read_token_keys(objects))
+        self._unprepared: set[int] = set()
+        """Nodes that get no new configuration, because an object that they share with others couldn't be written."""
         running = [*objects.all("StatefulSet"), *objects.all("Pod")]
         self._former_ports = former_ports(self._cluster.spec.listeners, running)
         self._former_listeners = FormerListeners(objects)
         self._served = served_listeners(self._cluster.spec.listeners, running)
 
-    async def build(self, planned: NodesToRun, version: str) -> DesiredNodes:
-        """Apply Services, routes, volumes and files, and return the desired StatefulSets without applying them."""
+    async def build(self, planned: NodesToRun, version: str, *, has_authorities: bool = True) -> DesiredNodes:
+        """Apply Services, routes, volumes and files, and return the desired StatefulSets without applying them.
+
+        A node's configuration is written last, and only if all that it refers to was written. No node is created or
+        restarted with a missing file or claim, so a refusal delays only the changes that rely on the refused object.
+
+        Args:
+            has_authorities: the CAs are in order. Otherwise nodes keep their certificates.
+        """
         nodes, listeners = planned.nodes, self._cluster.spec.listeners
         leftover = [
             replace(node, broker=labels.BROKER in marks, controller=labels.CONTROLLER in marks)
@@ -93,7 +106,9 @@ class NodeBuilder:
         ]
         brokers = [node for node in nodes if node.is_broker]
         where = await self._services(brokers, leftover)
-        routed = await self._routes.ensure(brokers)
+        routed = RoutesResult(unserved=frozenset(item.name for item in listeners if item.tls_route))
+        with self._objects.attempt():
+            routed = await self._routes.ensure(brokers)
         orphaned = [node for node in planned.leftover if node.id not in {running.id for running in leftover}]
         others = filter(
             None,
@@ -103,42 +118,102 @@ class NodeBuilder:
                 first_controllers_problem(self._identity, self._cluster.spec.node_pools or []),
             ],
         )
-        own = await self._keys.ensure_presented(brokers, where)
+        presented = None
+        if has_authorities:
+            with self._attempt_for(brokers):
+                presented = await self._keys.ensure_presented(brokers, where)
+        own = presented or PresentedCertificates()
         where = replace(where, incomplete=where.incomplete | own.postponed)
         of_claims = await ensure_claims(self._objects, nodes, self._identity, self._encryption)
         problems = [*of_claims, *others, *routed.problems, *own.problems]
-        await self._network_policy()
+        with self._attempt_for(nodes):
+            await self._network_policy()
         complete = [node for node in nodes if node.id not in where.incomplete]
         kept = {*where.incomplete, *(node.id for node in leftover)}
-        tls = await self._keys.ensure_tls_secrets(complete, where.hosts, kept)
+        tls = await self._ensure_tls_secrets(complete, where, kept, has_authorities=has_authorities)
         stateful_sets: dict[int, Body] = {}
         leaving = planned.leaving | {node.id for node in leftover}
         where = replace(where, missing=[*where.missing, *sorted(routed.unserved)])
         served = self._served - routed.unserved - own.unserved(self._cluster)
         desired = DesiredNodes(nodes, stateful_sets, where, leaving, leftover, problems, served)
-        files = {node.id: await self._files(node, tls[node.id], desired) for node in complete}
-        await self._keys.ensure_listeners(
-            [
-                WantedFiles(
-                    node,
-                    node_names(node, listeners, where.hosts.get(node.id, ()), self._context.settings.cluster_domain),
-                    files[node.id].config_map,
-                    own.pairs,
-                )
-                for node in complete
-                if node.is_broker
-            ]
-        )
+        configs = {node.id: self._build_config(node, desired) for node in complete}
+        if has_authorities:
+            # Without the company's certificates, brokers would get Sluice's own instead. So they keep what they have.
+            await self._ensure_keystores(complete if presented else [], where, configs, own)
         for node in nodes:
-            if node.id not in where.incomplete:
-                stateful_sets[node.id] = self._stateful_set(node, files[node.id], version)
+            if node.id in configs and node.id in tls:
+                await self._ensure_config(node, configs[node.id])
+                files = self._list_files(node, configs[node.id], tls[node.id])
+                stateful_sets[node.id] = self._stateful_set(node, files, version)
             elif (present := self._objects.get("StatefulSet", node.name)) is not None:
                 stateful_sets[node.id] = present
-        before = [template for body in self._objects.all("StatefulSet") for template in revision.templates_of(body)]
-        self._objects.absent = await find_missing_needs(
-            self._objects.kube, self._cluster.namespace, [*stateful_sets.values(), *before]
-        )
+        await self._note_missing_needs(stateful_sets.values())
         return desired
+
+    @contextmanager
+    def _attempt_for(self, nodes: Iterable[Node]) -> Iterator[None]:
+        """Attempt writes that the configuration of several nodes refers to."""
+        with self._objects.attempt() as outcome:
+            yield
+        if outcome.failed:
+            self._unprepared.update(node.id for node in nodes)
+
+    async def _ensure_tls_secrets(
+        self, nodes: Sequence[Node], where: Addresses, kept: Collection[int], *, has_authorities: bool
+    ) -> dict[int, str]:
+        """The name of each node's TLS Secret, by id. A node whose new Secret can't be written keeps its present one."""
+        wanted: dict[int, Body] = {}
+        if has_authorities:
+            with self._objects.attempt():
+                wanted = await self._keys.ensure_tls_secrets(nodes, where.hosts, kept)
+        secrets = {}
+        for node in nodes:
+            if node.id in wanted:
+                with self._objects.attempt(node.name):
+                    secrets[node.id] = (await self._objects.ensure(wanted[node.id]))["metadata"]["name"]
+            if node.id not in secrets:
+                self._unprepared.add(node.id)
+                present = self._objects.get("StatefulSet", node.name)
+                if present is not None and (name := revision.tls_secret_of(present["spec"]["template"])):
+                    secrets[node.id] = name
+        return secrets
+
+    async def _ensure_keystores(
+        self, nodes: Sequence[Node], where: Addresses, configs: Mapping[int, Body], own: PresentedCertificates
+    ) -> None:
+        listeners = self._cluster.spec.listeners
+        domain = self._context.settings.cluster_domain
+        wants = [
+            WantedFiles(
+                node,
+                node_names(node, listeners, where.hosts.get(node.id, ()), domain),
+                configs[node.id]["metadata"]["name"],
+                own.pairs,
+            )
+            for node in nodes
+            if node.is_broker
+        ]
+        await self._keys.ensure_listeners(wants)
+
+    async def _ensure_config(self, node: Node, config: Body) -> None:
+        is_new = self._objects.get("ConfigMap", config["metadata"]["name"]) is None
+        is_unprepared = node.id in self._unprepared or self._objects.has_failed(node.name)
+        if is_new and is_unprepared and not self._is_mounted(node, config):
+            return
+        with self._objects.attempt(node.name):
+            await ensure_properties(self._objects, node, config)
+
+    def _is_mounted(self, node: Node, config: Body) -> bool:
+        present = self._objects.get("StatefulSet", node.name)
+        return present is not None and config["metadata"]["name"] in statefulset.files_of(present)
+
+    async def _note_missing_needs(self, wanted: Iterable[Body]) -> None:
+        """Find the objects without which pods of the wanted, present or previous templates couldn't start."""
+        objects = self._objects
+        before = [template for body in objects.all("StatefulSet") for template in revision.templates_of(body)]
+        bodies = [*wanted, *before]
+        own = {need for body in bodies for need in own_needs_of(body) if not _is_usable(objects, need)}
+        objects.absent = await find_missing_needs(objects.kube, self._cluster.namespace, bodies) | own
 
     def _stateful_set(self, node: Node, files: statefulset.NodeFileSources, version: str) -> Body:
         spec = self._cluster.spec
@@ -181,21 +256,31 @@ class NodeBuilder:
             ),
         ]
         spared = {str(node.id) for node in leftover}
-        await self._routes.load()
-        await self._routes.delete_unused([*desired, *self._former_listeners.list_routed_services(brokers)], spared)
+        with self._objects.attempt() as unrouting:
+            await self._routes.load()
+            await self._routes.delete_unused([*desired, *self._former_listeners.list_routed_services(brokers)], spared)
         for body in find_blocking_services(desired, self._objects.all("Service")):
-            await self._objects.delete(body)
+            await self._objects.discard(body)
         known = hosts_in_use(self._objects)
-        observed = {
-            (service := body["metadata"]["name"]): _address(await self._objects.ensure(body), known.get(service))
-            for body in desired
-        }
+        observed = {}
+        for body in desired:
+            service = body["metadata"]["name"]
+            await self._ensure_service(body, brokers)
+            observed[service] = _address(self._objects.get("Service", service), known.get(service))
         used = observed.keys() | {body["metadata"]["name"] for body in self._former_listeners.list_services(brokers)}
         for body in self._objects.all("Service"):
             meta = body["metadata"]
-            if meta["name"] not in used and (meta.get("labels") or {}).get(labels.NODE_ID) not in spared:
-                await self._objects.delete(body)
+            is_unused = meta["name"] not in used and (meta.get("labels") or {}).get(labels.NODE_ID) not in spared
+            if is_unused and not unrouting.failed:  # routes are found only through their Services
+                await self._objects.discard(body)
         return self._former_listeners.add_to(listener_addresses(name, namespace, brokers, listeners, observed))
+
+    async def _ensure_service(self, body: Body, brokers: Sequence[Node]) -> None:
+        """Apply a Service of one broker, or of all brokers."""
+        node_id = body["metadata"]["labels"].get(labels.NODE_ID)
+        broker = next((node for node in brokers if str(node.id) == node_id), None)
+        with self._attempt_for(brokers) if broker is None else self._objects.attempt(broker.name):
+            await self._objects.ensure(body)
 
     async def _network_policy(self) -> None:
         name, namespace, spec = self._cluster.name, self._cluster.namespace, self._cluster.spec
@@ -238,28 +323,33 @@ class NodeBuilder:
             for _, name in sorted(staying.items())
         ]
 
-    async def _files(self, node: Node, tls: Body, desired: DesiredNodes) -> statefulset.NodeFileSources:
+    def _build_config(self, node: Node, desired: DesiredNodes) -> Body:
         shared = broker_config.ClusterConfig(
             controllers=self._controllers(desired),
             brokers=desired.count_brokers(self._cluster.spec),
             config=self._cluster.spec.config,
             logins=self._cluster.spec.keys is not None or self._identity.logins or bool(self._cluster.status.logins),
-            tokens=broker_settings(self._cluster, read_token_keys(self._objects)),
+            tokens=self._tokens,
             reloads=self._keys.reloads,
         )
         advertised = desired.addresses.advertised.get(node.id, {})
         endpoints = broker_config.endpoints(node, self._cluster.spec.listeners, advertised)
-        config_map = await ensure_properties(
-            self._objects, node, broker_config.server_properties(node, endpoints, shared)
-        )
-        await self._objects.ensure(tls)
+        return build_properties(self._objects, node, broker_config.server_properties(node, endpoints, shared))
+
+    def _list_files(self, node: Node, config: Body, tls_secret: str) -> statefulset.NodeFileSources:
         return statefulset.NodeFileSources(
-            config_map["metadata"]["name"],
-            tls["metadata"]["name"],
+            config["metadata"]["name"],
+            tls_secret,
             names.identity_secret(self._cluster.name),
-            token_keys=names.token_keys(self._cluster.name) if shared.tokens and node.is_broker else None,
+            token_keys=names.token_keys(self._cluster.name) if self._tokens and node.is_broker else None,
             listeners_secret=names.listeners_secret(node.name) if self._keys.reloads and node.is_broker else None,
         )
+
+
+def _is_usable(objects: ClusterObjects, need: PodDependency) -> bool:
+    """Whether an object that Sluice creates for a pod exists. A claim doesn't count while it is marked as retired."""
+    body = objects.get(need.kind, need.name)
+    return body is not None and labels.RETIRED_ANNOTATION not in (body["metadata"].get("annotations") or {})
 
 
 def nodes_present(objects: ClusterObjects) -> dict[int, str]:
@@ -284,7 +374,7 @@ async def delete_unused_files(objects: ClusterObjects, desired: Iterable[Body]) 
         for body in objects.all(kind):
             part = (body["metadata"].get("labels") or {}).get(labels.PART)
             if part in _FILE_PARTS and body["metadata"]["name"] not in used:
-                await objects.delete(body)
+                await objects.discard(body)
 
 
 def memory_limit(pool: NodePool) -> int | None:
@@ -296,12 +386,19 @@ def memory_limit(pool: NodePool) -> int | None:
         return None
 
 
-def _address(service: Body, in_use: str | None) -> ServiceAddress:
-    """A Service's port and host. Of several hosts, the one in use stays: another one would restart every broker."""
+def _address(service: Body | None, in_use: str | None) -> ServiceAddress:
+    """A Service's port and host. Of several hosts, the one in use stays: another one would restart every broker.
+
+    It also stays until a deleted Service is replaced, so that the broker's certificate can be renewed in the meantime.
+    """
+    if service is None:
+        return ServiceAddress(host=in_use)
     ports = service.get("spec", {}).get("ports") or [{}]
     ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or []
     hosts = [host for entry in ingress if (host := entry.get("hostname") or entry.get("ip"))]
-    return ServiceAddress(ports[0].get("nodePort"), in_use if in_use in hosts else next(iter(hosts), None))
+    is_deleted = "deletionTimestamp" in service.get("metadata", {})
+    stays = in_use in hosts or (is_deleted and not hosts)
+    return ServiceAddress(ports[0].get("nodePort"), in_use if stays else next(iter(hosts), None))
 
 
 def hash_upgrade_target(spec: MessagingClusterSpec, version: str, settings: Settings) -> str:

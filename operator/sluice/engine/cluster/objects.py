@@ -1,26 +1,35 @@
-"""Kubernetes objects of one MessagingCluster: listed once a reconciliation, written only where they differ."""
+"""Kubernetes objects of one MessagingCluster: listed once a reconciliation, written only where they differ.
+
+One object's problem stops only what depends on that object. So every write raises, and the caller puts it into one
+`ClusterObjects.attempt` together with the writes that rely on it.
+"""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
-from typing import Any, Final
+from collections.abc import Awaitable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from typing import Any, Final, TypeVar
 
 from sluice.api.base import FIELD_MANAGER
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.client import Kube
 from sluice.kube.compare import needs_apply
-from sluice.kube.errors import ConflictError, ForbiddenError, InvalidError
+from sluice.kube.errors import ConflictError, ForbiddenError, InvalidError, KubeError
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body, decode_secret, encode_secret_data, metadata, secret
 from sluice.manifests.pods import PodDependency
 from sluice.plan.cluster.external_pod_mutations import with_rewritten_images
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.log_recovery import RecoveryProgress
+from sluice.plan.problem import Problem
+from sluice.plan.text import format_count, name_items
 
+ResultT = TypeVar("ResultT")
 KINDS: Final = {
     "StatefulSet": "apps/v1",
     "Pod": "v1",
@@ -32,6 +41,40 @@ KINDS: Final = {
 _NARROWED: Final = {"ConfigMap": {labels.PART: "*"}, "Secret": {labels.NAME: "kafka"}}
 """Further labels to list by. Thousands of Users' Secrets have the cluster's label, too."""
 _FORBIDDEN: Final = 403
+_WORKS_WHILE_DELETED: Final = frozenset({"Secret", "ConfigMap", "Service", "PodDisruptionBudget", "NetworkPolicy"})
+"""Kinds that can be used and updated while a finalizer delays their deletion. A StatefulSet creates no pods then."""
+_MOST_PROBLEMS: Final = 5
+"""A policy may reject an object of every node, and a condition has to remain readable."""
+
+
+@dataclass
+class Attempt:
+    """The outcome of a `ClusterObjects.attempt`, after its block."""
+
+    problem: Problem | None = None
+
+    @property
+    def failed(self) -> bool:
+        """Whether the block ended early."""
+        return self.problem is not None
+
+
+def _read_problem(error: Exception) -> Problem | None:
+    """The problem of one object or request that an error stands for; None if the error may affect any request."""
+    match error:
+        case ChangedError():
+            return None
+        case WaitingError():
+            return Problem(error.reason, error.message, waiting=True)
+        case UserError() | KafkaRefusedError():
+            return Problem(error.reason, error.message)
+        case KubeError() if error.is_refusal:
+            message = "Kubernetes denied a request. Change the policy, quota or permission that causes this error"
+            return Problem(Reason.INVALID_SPEC, f"{message}: {error}")
+        case KubeError() if error.is_webhook_failure:
+            message = "Kubernetes rejected a request, because an admission webhook isn't working"
+            return Problem(Reason.INTERNAL_ERROR, f"{message}: {error}", waiting=True)
+    return None
 
 
 @contextmanager
@@ -83,6 +126,10 @@ class ClusterObjects:
         """The progress of brokers that run but aren't ready, by the node's name."""
         self.delays: Mapping[str, str] = {}
         """Kubernetes' reasons why pods don't exist or don't start, by the name of their node."""
+        self.unrecorded_pools: frozenset[str] = frozenset()
+        """New pools whose node ids couldn't be stored in the identity. Their nodes get no volumes."""
+        self._problems: dict[Problem, None] = {}
+        self._failed_nodes: set[str] = set()
         self._found: dict[tuple[str, str], Body] = {}
         self._decoded: dict[str, tuple[Body | None, dict[str, str]]] = {}
         ours = labels.cluster_labels(cluster.name)
@@ -130,6 +177,51 @@ class ClusterObjects:
         """All objects of a kind, by name."""
         return [self._found[key] for key in sorted(key for key in self._found if key[0] == kind)]
 
+    @contextmanager
+    def attempt(self, node: str = "") -> Iterator[Attempt]:
+        """Run a block of writes that rely on each other. A refusal ends only this block, and is added to `problems`.
+
+        A cluster without nodes has nothing else to look after, so its first refusal ends the reconciliation.
+
+        Args:
+            node: the name of the node that the writes are for.
+        """
+        outcome = Attempt()
+        try:
+            yield outcome
+        except (UserError, WaitingError, KubeError, KafkaRefusedError) as error:
+            problem = _read_problem(error)
+            if problem is None or not self._has_nodes():
+                raise
+            outcome.problem = problem
+            if node:
+                self._failed_nodes.add(node)
+                problem = Problem(problem.reason, f"node {node}: {problem.message}", problem.waiting)
+            self._problems[problem] = None
+
+    async def attempt_step(self, step: Awaitable[ResultT], fallback: ResultT) -> ResultT:
+        """The result of a step that later steps can do without, or ``fallback`` after a refusal or a Kafka error."""
+        with self.attempt():
+            try:
+                return await step
+            except KafkaUnreachableError as error:
+                raise WaitingError(Reason.KAFKA_UNREACHABLE, error.message) from error
+        return fallback
+
+    def has_failed(self, node: str) -> bool:
+        """Whether an attempt for the node with this name has failed."""
+        return node in self._failed_nodes
+
+    @property
+    def problems(self) -> list[Problem]:
+        """The problems of failed attempts and of objects that are being deleted. Those that need a user come first."""
+        problems = sorted(self._problems, key=lambda problem: problem.waiting)
+        if len(problems) <= _MOST_PROBLEMS + 1:
+            return problems
+        others = problems[_MOST_PROBLEMS:]
+        message = f"Sluice has found {format_count(len(others), 'more problem')} with the cluster's objects"
+        return [*problems[:_MOST_PROBLEMS], Problem(others[0].reason, message, others[0].waiting)]
+
     async def ensure(self, desired: Mapping[str, Any]) -> Body:
         """Apply an object if it differs from ``desired``, and return it as stored.
 
@@ -145,7 +237,7 @@ class ClusterObjects:
         if actual is not None:
             self.refuse_foreign(actual)
             if actual is desired or desired.get("immutable") is True:
-                return actual
+                return self._remember(actual)
             # A policy that rewrites images would rewrite them again.
             compared = with_rewritten_images(desired, actual, FIELD_MANAGER) if kind == "StatefulSet" else desired
             if not needs_apply(compared, actual, FIELD_MANAGER):
@@ -182,14 +274,18 @@ class ClusterObjects:
     async def delete(self, body: Mapping[str, Any], *, force: bool = False) -> None:
         """Delete an object unless its UID has changed. ``force``: without a grace period, for a dead machine."""
         meta, grace = body["metadata"], 0 if force else None
-        try:
+        # A conflict means that another object of that name is there already: the one that was meant is gone.
+        with suppress(ConflictError):
             await self.kube.delete(
                 body["apiVersion"], body["kind"], meta["namespace"], meta["name"], uid=meta["uid"], grace=grace
             )
-        except ConflictError:
-            return  # another object of that name is there already: the one that was meant is gone
-        finally:
-            self._found.pop((body["kind"], meta["name"]), None)
+        self._found.pop((body["kind"], meta["name"]), None)
+
+    async def discard(self, body: Mapping[str, Any]) -> None:
+        """Delete an object that is no longer needed. Nothing relies on that, so a refusal is only reported."""
+        if "deletionTimestamp" not in body["metadata"]:
+            with self.attempt():
+                await self.delete(body)
 
     def retained_secret(self, name: str, data: Mapping[str, str]) -> Body:
         """A Secret that Kubernetes doesn't delete with the cluster."""
@@ -210,10 +306,10 @@ class ClusterObjects:
         )
 
     def refuse_foreign(self, body: Mapping[str, Any]) -> None:
-        """Raise unless the object belongs to this cluster and isn't being deleted.
+        """Raise unless the object belongs to this cluster and can be used. One that is being deleted is reported.
 
         Raises:
-            WaitingError: the object is being deleted, or belongs to an earlier cluster of the same name.
+            WaitingError: the object is being deleted and can't be used until then, or belongs to an earlier cluster.
             UserError: it is somebody else's.
         """
         meta = body["metadata"]
@@ -225,17 +321,26 @@ class ClusterObjects:
                 "name. Nothing was changed. Delete the object, or create the cluster with another name. To let the "
                 f"cluster take over the object, add the labels {marks}",
             )
-        stale = any(
-            reference.get("kind") == self.cluster.key.kind and reference.get("uid") != self.cluster.uid
-            for reference in meta.get("ownerReferences") or ()
+        is_inherited = self._is_of_earlier_cluster(body)
+        if not is_inherited and "deletionTimestamp" not in meta:
+            return
+        message = (
+            f"{body['kind']} {meta['name']} is being deleted. Sluice will recreate it when the deletion has finished"
         )
-        if stale or "deletionTimestamp" in meta:
-            raise WaitingError(
-                Reason.PROGRESSING,
-                f"{body['kind']} {meta['name']} is being deleted. Sluice will recreate it when the deletion has "
-                "finished",
-                retry_after=2.0,
-            )
+        if finalizers := meta.get("finalizers"):
+            message += f", which is waiting for {name_items('finalizer', finalizers)}"
+        if is_inherited or body["kind"] not in _WORKS_WHILE_DELETED or not self._has_nodes():
+            raise WaitingError(Reason.PROGRESSING, message, retry_after=2.0)
+        self._problems[Problem(Reason.PROGRESSING, message, waiting=True)] = None
+
+    def _is_of_earlier_cluster(self, body: Mapping[str, Any]) -> bool:
+        return any(
+            reference.get("kind") == self.cluster.key.kind and reference.get("uid") != self.cluster.uid
+            for reference in body["metadata"].get("ownerReferences") or ()
+        )
+
+    def _has_nodes(self) -> bool:
+        return any(not self._is_of_earlier_cluster(body) for body in self.all("StatefulSet"))
 
     def _remember(self, body: Body) -> Body:
         self._found[(body["kind"], body["metadata"]["name"])] = body

@@ -21,7 +21,7 @@ from sluice.engine.cluster.nodes import NodeBuilder, hash_upgrade_target, nodes_
 from sluice.engine.cluster.objects import ClusterObjects, record_identity, stopped_node_ids
 from sluice.engine.cluster.removed_ids import accept_removed_ids
 from sluice.engine.cluster.replicas.reassignment import wanted_transfers
-from sluice.engine.cluster.step_values import DesiredNodes, NodesView, ObservedCluster
+from sluice.engine.cluster.step_values import DesiredNodes, KeysView, NodesView, ObservedCluster
 from sluice.engine.cluster.upgrade.decision import restart_permission, view_revisions
 from sluice.engine.cluster.upgrade.restarts import has_recent_start
 from sluice.engine.cluster.zones import place_nodes
@@ -29,6 +29,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.object_events import list_events
 from sluice.manifests import names, revision
+from sluice.manifests.pods import own_needs_of
 from sluice.manifests.statefulset import files_of, revision_of
 from sluice.plan.cluster import broker_config
 from sluice.plan.cluster.broker_config import config_problem
@@ -56,12 +57,13 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
     """Apply the identity, keys, Services, volumes and files, then observe the nodes. No node is (re)started.
 
     Raises:
-        UserError: the identity or an authority is damaged, or Kubernetes refuses what the spec asks for.
+        UserError: the identity is damaged, or Kubernetes refuses an object of a cluster that has no nodes yet.
     """
     cluster = objects.cluster
     encryption = await assess_encryption(objects)
     cluster_identity = await ensure_identity(context, objects)
-    await write_log_levels(objects)
+    with objects.attempt():
+        await write_log_levels(objects)
     version, version_problem = target_version(cluster.spec, cluster_identity)
     present = nodes_present(objects)
     accepted = await accept_removed_ids(context, cluster, cluster_identity.pools, present)
@@ -71,11 +73,12 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
     if (unnamed := long_names_problem(cluster.name, planned.nodes)) is not None:
         raise UserError(unnamed.reason, unnamed.message)
     keys = node_keys(context, objects, cluster_identity, shake)
-    await keys.ensure_authorities()
+    with objects.attempt() as authorities:
+        await keys.ensure_authorities()
     target, postponed = hash_upgrade_target(cluster.spec, version, context.settings), None
     if cluster_identity.bootstrapped and node_revisions.needs_rollback(cluster.status.upgrade, target):
         planned, postponed = without_new_nodes(planned, present, ROLLED_BACK_UPGRADE)
-    elif not keys.settled:
+    elif not keys.settled and not authorities.failed:
         planned, postponed = without_new_nodes(planned, present, NEW_CA_NOT_TRUSTED)
     elif any(encryption.refuses(node) for node in planned.nodes if node.id not in present):
         planned, postponed = without_new_nodes(planned, present, NO_VOLUMES)
@@ -83,7 +86,8 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
         former = former_controllers(objects, wanted_controllers(planned.nodes, planned.leaving))
         planned, postponed = without_successors(planned, present, former, cluster_identity.format_version)
     planned, misplaced = await place_nodes(context, objects, planned, present)
-    desired = await NodeBuilder(context, objects, cluster_identity, keys, encryption).build(planned, version)
+    builder = NodeBuilder(context, objects, cluster_identity, keys, encryption)
+    desired = await builder.build(planned, version, has_authorities=not authorities.failed)
     problems = [config_problem(cluster.spec.config), version_problem, *encryption.problems, *misplaced, postponed]
     problems += accepted.problems
     # Invalid windows can be stored if the webhook was down when they were applied.
@@ -103,7 +107,7 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
         away=broker_removal_and_transfers.away_since(cluster.status.nodes, desired.staying, None, now),
         settling=has_recent_start(objects, desired.nodes, now),
         problems=[*(problem for problem in problems if problem is not None), *windows, *desired.problems],
-        keys=keys.view(),
+        keys=KeysView(cluster.status.keys) if authorities.failed else keys.view(),
         drains=drains,
         removed_ids=accepted.removed_ids,
     )
@@ -114,21 +118,24 @@ async def ensure_nodes(objects: ClusterObjects, observed: ObservedCluster) -> Ob
 
     A StatefulSet that was scaled to 0 is scaled up again, with the revision that it should have now.
     """
-    known, refusal, down = observed.identity, None, stopped_node_ids(objects)
-    for member in observed.view.members:
-        if (body := observed.view.bodies.get(member.node.id)) is None:
-            continue
-        # On a dead machine, a former pod stays for ever. Its StatefulSet must still lose an outdated way back.
-        has_template = revision_of(objects.get("StatefulSet", member.node.name)) == revision_of(body)
-        if member.node.why_stale is None or has_template or member.node.id in down:
-            try:
-                await objects.ensure(body)
-            except UserError as error:
-                refusal = error
-    if observed.version != known.version and observed.view.runs_version(observed.version):
-        known = await record_identity(objects, dataclasses.replace(known, version=observed.version))
-    known = await note_logins(objects, known, observed.view)
-    return dataclasses.replace(observed, identity=known, refused=refusal)
+    down = stopped_node_ids(objects)
+    for node in (member.node for member in observed.view.members):
+        body = observed.view.bodies.get(node.id)
+        if body is not None and own_needs_of(body).isdisjoint(objects.absent):
+            # On a dead machine, a former pod stays for ever. Its StatefulSet must still lose an outdated way back.
+            has_template = revision_of(objects.get("StatefulSet", node.name)) == revision_of(body)
+            if node.why_stale is None or has_template or node.id in down:
+                with objects.attempt(node.name):
+                    await objects.ensure(body)
+        awaits_address = node.id in observed.desired.addresses.incomplete and not objects.has_failed(node.name)
+        if objects.get("StatefulSet", node.name) is None and not awaits_address:
+            objects.delays = {**objects.delays, node.name: "Sluice can't create it yet"}
+    known = observed.identity
+    with objects.attempt():
+        if observed.version != known.version and observed.view.runs_version(observed.version):
+            known = await record_identity(objects, dataclasses.replace(known, version=observed.version))
+        known = await note_logins(objects, known, observed.view)
+    return dataclasses.replace(observed, identity=known)
 
 
 def _observe_nodes(

@@ -20,7 +20,7 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
-from sluice.manifests.pods import PodDependency, needs_of
+from sluice.manifests.pods import PodDependency, needs_of, own_needs_of
 from sluice.manifests.statefulset import NodeFileSources, node_stateful_set
 from sluice.plan.cluster.template_changes import list_changed_templates
 
@@ -120,7 +120,11 @@ async def find_missing_needs(
 
 def explain_missing_needs(body: Mapping[str, Any] | None, missing: frozenset[PodDependency]) -> str:
     """The reason that the pod of a StatefulSet couldn't start; empty if nothing is missing."""
-    lacking = sorted(needs_of(body) & missing) if body is not None and missing else []
+    if body is None or not missing:
+        return ""
+    if own := sorted(own_needs_of(body) & missing):
+        return f"its pod needs {', '.join(map(str, own))}, which Sluice can't create yet"
+    lacking = sorted(needs_of(body) & missing)
     # Of an object that isn't there, its keys needn't be named.
     gone = {(need.kind, need.name) for need in lacking if not need.key}
     absent = [str(need) for need in lacking if not need.key or (need.kind, need.name) not in gone]

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 
 from sluice.api.objects import Cluster, Key
-from sluice.api.reasons import Reason
+from sluice.api.placement import Transfer
 from sluice.engine.cluster.closure_step import check_closure, find_closing_archive
 from sluice.engine.cluster.deletion_policy import ClusterData
 from sluice.engine.cluster.disruption_budget import (
@@ -16,7 +17,7 @@ from sluice.engine.cluster.disruption_budget import (
     restrict_evictions,
     tighten_disruption_budget,
 )
-from sluice.engine.cluster.eviction_lock import block_evictions, read_budget
+from sluice.engine.cluster.eviction_lock import read_budget
 from sluice.engine.cluster.external import SLOWED_USERS_SECONDS, KafkaSurveyor, SlowedUsers, report_external
 from sluice.engine.cluster.failover.lost_kubernetes_nodes import recover_lost_nodes
 from sluice.engine.cluster.kafka_admin_steps import RunningKafka
@@ -27,12 +28,11 @@ from sluice.engine.cluster.keys.untrusted_brokers import UntrustedBrokers
 from sluice.engine.cluster.log_levels import ReadLogLevels, check_log_levels
 from sluice.engine.cluster.log_recovery import ReadRecovery, RecoveryWatches
 from sluice.engine.cluster.node_requests import (
-    decide_requested_restart,
-    delete_requested_pod,
     record_node_requests,
     report_node_requests,
 )
-from sluice.engine.cluster.nodes import delete_unused_files, keep_running_order
+from sluice.engine.cluster.node_restarts import restart_next_node
+from sluice.engine.cluster.nodes import keep_running_order
 from sluice.engine.cluster.objects import ClusterObjects, stopped_node_ids
 from sluice.engine.cluster.observation import ensure_nodes, observe_cluster
 from sluice.engine.cluster.replicas.cordons import UncordonStopped, uncordon_through_controllers
@@ -47,19 +47,24 @@ from sluice.engine.cluster.restored_nodes import stop_restored_nodes
 from sluice.engine.cluster.stale_request_annotations import record_past_requests
 from sluice.engine.cluster.status import (
     MOVES_AGAIN,
-    PHASES,
     READY_AGAIN,
     ClusterReport,
     assess_own_readiness,
     build_cluster_status,
     build_observed_status,
 )
-from sluice.engine.cluster.step_values import NodeDecision, ObservedCluster
+from sluice.engine.cluster.step_values import (
+    KafkaView,
+    NodeDecision,
+    ObservedCluster,
+    ReplicaProgress,
+    StrayFoldersView,
+)
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.cluster.token_keys import TokenKeys
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
-from sluice.engine.cluster.upgrade.restarts import delete_former_pod, readiness_times, write_template
+from sluice.engine.cluster.upgrade.restarts import readiness_times
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
 from sluice.engine.probe.prober import ProbeTargets
@@ -76,12 +81,10 @@ from sluice.kafka.log_levels import read_log_levels
 from sluice.kafka.tls_handshake import shake_hands
 from sluice.observability.node_metrics import read_log_recovery, read_node
 from sluice.plan.cluster.external_pod_mutations import warn_of_small_limits
-from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait
 from sluice.plan.cluster.unknown_brokers import warn_of_unknown_brokers
-from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
 from sluice.plan.cluster.zones import warn_of_uneven_pools
-from sluice.plan.problem import Problem
 from sluice.plan.read_only import is_read_only, says_read_only
+from sluice.plan.restore.result import RestoreResult
 
 
 class ClusterReconciler:
@@ -206,100 +209,92 @@ class ClusterReconciler:
         """Observe, decide, act, report. Steps pass on the frozen values of `sluice.engine.cluster.step_values`.
 
         The operator can die after any write, and the next reconciliation continues. So the order matters: a step relies
-        on what earlier steps have written.
+        on what earlier steps have written. A refused write ends only its `ClusterObjects.attempt`, and is reported.
 
         Where another step belongs: Services, volumes and files in `nodes`; Kafka's settings and its controllers in
         `kafka_admin_steps`; replicas in `replicas`.
         """
+        context = self._context
+        objects = await self._load_objects(cluster)
+        observed = await self._build_nodes(objects)
+        cluster = await self._record_new_nodes(objects.cluster, observed)
+        with objects.attempt():
+            await tighten_disruption_budget(objects, observed.view.nodes)
+        observed = replace(observed, keys=await load_keys(context, objects, observed.keys))
+        kafka = await self._kafka.sync(cluster, objects, observed)
+        view = mark_idle_nodes(objects, observed.view, kafka.state, kafka.away, context.clock())
+        observed = replace(observed, view=view)
+
+        decide = partial(decide_upgrade_step, context, self._watches, self._probing, cluster)
+        decided = await restart_next_node(context, objects, observed, kafka, decide)
+        async with _update_budget(objects, observed, kafka, decided):
+            lost = await objects.attempt_step(recover_lost_nodes(context, cluster, objects, observed, kafka), [])
+            strays = await self._clean_strays(cluster, objects, observed, kafka, decided)
+            kafka = replace(kafka, clearing=strays.clearing)
+            replicas = await self._move_replicas(cluster, objects, observed, kafka, decided)
+        ready_since = readiness_times(objects, observed.desired.nodes)
+        misplaced = await objects.attempt_step(self._leaderships.advance(cluster, ready_since, decided, kafka), True)
+        samples = self._kafka.disks.recall(cluster.key)
+        growth = await grow_volumes(context, objects, observed.desired.nodes, samples, replicas.short)
+
+        requests = await report_node_requests(context, objects, kafka, decided)
+        cluster = requests.store_in(cluster)
+        report = ClusterReport(
+            observed,
+            kafka,
+            decided,
+            replicas,
+            lost,
+            guarded=not read_budget(objects).is_open,
+            leaders_misplaced=misplaced,
+            notes=[*self._list_notes(objects, observed, kafka), *requests.notes, *strays.notes],
+            strays=strays,
+            growth=growth,
+        )
+        report = await self._run_checks(cluster, objects, report)
+        report = replace(report, restore=await self._advance_restore(cluster, report))
+        report = replace(report, closure=await check_closure(context, cluster, has_kafka=report.has_kafka))
+        await self._write(cluster, report)
+        is_measuring = await self._answer_previews(cluster, objects, report)
+        again = min(report.requeue_after(), observed.keys.again, requests.again)
+        return Outcome(requeue_after=min(again, MOVES_AGAIN) if is_measuring else again)
+
+    async def _load_objects(self, cluster: Cluster) -> ClusterObjects:
+        """Read the cluster's objects, and store users' requests in the status before any step acts on them."""
         cluster = await record_past_requests(self._context, cluster)
         objects = ClusterObjects(self._context.kube, cluster)
         await objects.load()
         objects.recoveries = await self._recoveries.observe(objects)
         export_stored_expiry(self._context, objects)
         cluster = await record_node_requests(self._context, cluster, objects)
-        cluster = objects.cluster = keep_running_order(cluster, objects)
-        await self._data.protect(cluster, objects)
+        objects.cluster = keep_running_order(cluster, objects)
+        with objects.attempt():
+            await self._data.protect(objects.cluster, objects)
+        return objects
 
+    async def _build_nodes(self, objects: ClusterObjects) -> ObservedCluster:
+        """Write everything that nodes are made of, without restarting any.
+
+        Raises:
+            UserError, WaitingError: no node can be built, as with a damaged identity. Only the budget is updated then.
+        """
         try:
             await stop_restored_nodes(objects)
             token_keys = await self._token_keys.ensure(objects)
-            observed = await ensure_nodes(objects, await observe_cluster(self._context, objects, self._shake))
-            cluster = await self._record_new_nodes(cluster, observed)
-            observed = replace(observed, view=add_leftover_nodes(objects, observed.view, self._context.clock()))
-            await tighten_disruption_budget(objects, observed.view.nodes)
-            observed = replace(observed, keys=await load_keys(self._context, objects, observed.keys))
-            kafka = await self._kafka.sync(cluster, objects, observed)
+            observed = await observe_cluster(self._context, objects, self._shake)
+            observed = await ensure_nodes(objects, observed)
         except ChangedError:
             raise
-        except (UserError, WaitingError, KafkaError):
-            await protect_existing_nodes(self._context, objects)
+        except (UserError, WaitingError):
+            with objects.attempt():
+                await protect_existing_nodes(self._context, objects)
             raise
-        view = mark_idle_nodes(objects, observed.view, kafka.state, kafka.away, self._context.clock())
-        observed = replace(observed, view=view)
-
-        decided = await decide_upgrade_step(self._context, self._watches, self._probing, cluster, observed, kafka)
-        decided = decide_requested_restart(self._context, objects, observed, kafka, decided)
-        decided, refused = await self._prepare(cluster, objects, observed, decided)
-        looser, stopped = None, stopped_node_ids(objects)
-        if not decided.restarts:
-            looser = await restrict_evictions(objects, view.nodes, kafka.state, busy=decided.delays_evictions(kafka))
-
-        await self._carry_out_step(cluster, objects, observed, decided)
-        undone = [
-            *refused,
-            *await recover_lost_nodes(self._context, cluster, objects, observed, kafka),
-            *token_keys.problems,
-        ]
-        undone += await self._untrusted.find(objects, unreachable=bool(kafka.unreachable))
-        strays = await self._strays.advance(cluster, observed, kafka, decided)
-        kafka = replace(kafka, clearing=strays.clearing)
-        replicas = await self._reassignments.advance(cluster, objects, observed, kafka, decided)
-        # Only now: stopping a removed node needs a closed budget, and it stays closed until that node's pod is gone.
-        if looser is not None and stopped_node_ids(objects) == stopped:
-            await allow_evictions(objects, looser)
-        leaders_misplaced = await self._leaderships.advance(
-            cluster, readiness_times(objects, observed.desired.nodes), decided, kafka
-        )
-        samples = self._kafka.disks.recall(cluster.key)
-        growth = await grow_volumes(self._context, objects, observed.desired.nodes, samples, replicas.short)
-
-        notes = [*warn_of_longer_retention(self._context, cluster), *kafka.notes, *kafka.warnings, *token_keys.notes]
-        notes += warn_of_small_limits(objects.all("Pod"), objects.all("StatefulSet"))
-        notes += warn_of_uneven_pools(observed.desired.nodes, observed.desired.leaving)
-        notes += warn_of_unknown_brokers(observed.desired.broker_ids, kafka.brokers, kafka.state)
-        requests = await report_node_requests(self._context, objects, kafka, decided)
-        cluster, notes = requests.store_in(cluster), [*notes, *requests.notes]
-        notes += warn_of_malformed_request(cluster)
-        # A short rebalance begins and ends within one reconciliation.
-        transfers = {**observed.transfers, **replicas.transfers}
-        observe_replicas = partial(self._reassignments.observe_replicas, objects, observed, kafka)
-        report = ClusterReport(
+        return replace(
             observed,
-            kafka,
-            decided,
-            replicas,
-            undone,
-            guarded=not read_budget(objects).is_open,
-            leaders_misplaced=leaders_misplaced,
-            notes=[*notes, *strays.notes],
-            strays=strays,
-            growth=growth,
-            log_levels=await check_log_levels(self._context, cluster, observed, self._read_levels),
-            spread=await self._spread.check(objects, observed.desired, kafka, replicas),
-            advice=await self._advisor.advise(cluster, kafka, decided, transfers, observe_replicas),
+            view=add_leftover_nodes(objects, observed.view, self._context.clock()),
+            problems=[*observed.problems, *token_keys.problems],
+            notes=token_keys.notes,
         )
-        restore = await self._restores.advance(
-            cluster,
-            build_observed_status(cluster, report),
-            has_kafka=report.has_kafka,
-            is_ready=assess_own_readiness(cluster, report).is_ready,
-        )
-        closure = await check_closure(self._context, cluster, has_kafka=report.has_kafka)
-        report = replace(report, restore=restore, closure=closure)
-        await self._write(cluster, report)
-        again = min(report.requeue_after(), observed.keys.again, requests.again)
-        is_measuring = await self._previews.answer(cluster, kafka, transfers, observe_replicas)
-        return Outcome(requeue_after=min(again, MOVES_AGAIN) if is_measuring else again)
 
     async def _record_new_nodes(self, cluster: Cluster, observed: ObservedCluster) -> Cluster:
         """Write new nodes into the status, where clients of the operator look for addresses.
@@ -313,48 +308,96 @@ class ClusterReconciler:
         await conditions.write_fields(self._context, cluster, {"nodes": [node.manifest() for node in nodes]})
         return replace(cluster, status=cluster.status.model_copy(update={"nodes": nodes}))
 
-    async def _prepare(
-        self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, decided: NodeDecision
-    ) -> tuple[NodeDecision, list[Problem]]:
-        """Before a restart, block evictions and write the node's template.
+    async def _clean_strays(
+        self,
+        cluster: Cluster,
+        objects: ClusterObjects,
+        observed: ObservedCluster,
+        kafka: KafkaView,
+        decided: NodeDecision,
+    ) -> StrayFoldersView:
+        unchecked = StrayFoldersView(cluster.status.stray_folders, clearing=observed.desired.broker_ids)
+        return await objects.attempt_step(self._strays.advance(cluster, observed, kafka, decided), unchecked)
 
-        Returns the decision, and a refusal as a problem. The decision is changed to a wait if a pod has gone down
-        meanwhile, and to a deferral if Kubernetes refuses the template.
-        """
-        refused = observed.refused
-        if decided.restarts and (down := await block_evictions(objects)):
-            why = [f"pod {name} has just been evicted or has stopped" for name in down]
-            decided = replace(decided, step=RestartWait(why, blocked=False, brief=True))
-        if isinstance(step := decided.step, RestartNode | AdvanceNode) and not decided.keeps_template:
-            try:
-                await write_template(objects, observed, step, self._context.clock())
-            except UserError as error:
-                refused, decided = error, replace(decided, step=DeferRestarts(f"Sluice can't restart {step.node.name}"))
-        if refused is None:
-            return decided, []
-        self._context.events.publish(cluster, "Warning", refused.reason, refused.message)
-        return decided, [Problem(refused.reason, refused.message)]
+    async def _move_replicas(
+        self,
+        cluster: Cluster,
+        objects: ClusterObjects,
+        observed: ObservedCluster,
+        kafka: KafkaView,
+        decided: NodeDecision,
+    ) -> ReplicaProgress:
+        unchanged = ReplicaProgress(observed.transfers, drains=observed.drains.statuses)
+        step = self._reassignments.advance(cluster, objects, observed, kafka, decided)
+        return await objects.attempt_step(step, unchanged)
 
-    async def _carry_out_step(
-        self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, decided: NodeDecision
-    ) -> None:
-        if decided.makes_progress:
-            metrics, now = self._context.metrics, self._context.clock().timestamp()
-            metrics.replace(cluster.key, metrics.roll_progress, {(cluster.namespace, cluster.name): now})
-        match decided.step:
-            case RestartNode() | AdvanceNode() as step:
-                message = ". ".join([f"restarting {step.node.name}: {step.why}", *step.notes])
-                self._context.events.publish(cluster, "Normal", Reason.ROLLING, message)
-                await (delete_requested_pod if decided.is_requested else delete_former_pod)(objects, step.node.name)
-            case RecordUpgrade(status=changed, message=message, warning=warning) if message:
-                # The status write at the end stores the record, and the next reconciliation relies on it.
-                self._context.events.publish(
-                    cluster, "Warning" if warning else "Normal", PHASES[changed.phase], message
-                )
-            case NodesUpToDate() if not decided.view.stale:
-                await delete_unused_files(objects, observed.desired.stateful_sets.values())
+    def _list_notes(self, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView) -> list[str]:
+        """Warnings for the message of the Ready condition."""
+        desired = observed.desired
+        return [
+            *warn_of_longer_retention(self._context, objects.cluster),
+            *kafka.notes,
+            *kafka.warnings,
+            *observed.notes,
+            *warn_of_small_limits(objects.all("Pod"), objects.all("StatefulSet")),
+            *warn_of_uneven_pools(desired.nodes, desired.leaving),
+            *warn_of_unknown_brokers(desired.broker_ids, kafka.brokers, kafka.state),
+            *warn_of_malformed_request(objects.cluster),
+        ]
+
+    async def _run_checks(self, cluster: Cluster, objects: ClusterObjects, report: ClusterReport) -> ClusterReport:
+        """Add the results of the checks that change nothing to the report, and the problems of all attempts."""
+        observed = report.observed
+        kafka = report.kafka
+        observe_replicas = partial(self._reassignments.observe_replicas, objects, observed, kafka)
+        untrusted = await self._untrusted.find(objects, unreachable=bool(kafka.unreachable))
+        log_levels = await check_log_levels(self._context, cluster, observed, self._read_levels)
+        spread = await objects.attempt_step(self._spread.check(objects, observed.desired, kafka, report.replicas), [])
+        advising = self._advisor.advise(cluster, kafka, report.decided, _list_transfers(report), observe_replicas)
+        advice = await objects.attempt_step(advising, None)
+        for problem in objects.problems:
+            if not problem.waiting:
+                self._context.events.publish(cluster, "Warning", problem.reason, problem.message)
+        problems = [*objects.problems, *report.lost, *untrusted]
+        return replace(report, lost=problems, log_levels=log_levels, spread=spread, advice=advice)
+
+    async def _advance_restore(self, cluster: Cluster, report: ClusterReport) -> RestoreResult:
+        """Take the next step of a restore or a standby, which includes its promotion."""
+        status = build_observed_status(cluster, report)
+        is_ready = assess_own_readiness(cluster, report).is_ready
+        return await self._restores.advance(cluster, status, has_kafka=report.has_kafka, is_ready=is_ready)
+
+    async def _answer_previews(self, cluster: Cluster, objects: ClusterObjects, report: ClusterReport) -> bool:
+        """Answer a request for the preview of a rebalance. Return whether traffic is still being measured for it."""
+        observe_replicas = partial(self._reassignments.observe_replicas, objects, report.observed, report.kafka)
+        return await self._previews.answer(cluster, report.kafka, _list_transfers(report), observe_replicas)
 
     async def _write(self, cluster: Cluster, report: ClusterReport) -> None:
         self._reassignments.publish_events(cluster, report.nodes, report.observed.desired.leaving)
         status = build_cluster_status(cluster, report, self._context.clock())
         await conditions.write_status(self._context, cluster, status)
+
+
+@asynccontextmanager
+async def _update_budget(
+    objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision
+) -> AsyncIterator[None]:
+    """Refuse the evictions that aren't safe before the block, and allow those that have become safe after it.
+
+    Stopping a removed node in the block needs a closed budget, which stays closed until that node's pod is gone.
+    """
+    looser = None
+    stopped = stopped_node_ids(objects)
+    if not decided.restarts:
+        with objects.attempt():
+            busy = decided.delays_evictions(kafka)
+            looser = await restrict_evictions(objects, observed.view.nodes, kafka.state, busy=busy)
+    yield
+    if looser is not None and stopped_node_ids(objects) == stopped:
+        with objects.attempt():
+            await allow_evictions(objects, looser)
+
+
+def _list_transfers(report: ClusterReport) -> dict[int, Transfer]:
+    """The transfers from before and after this reconciliation, since a short rebalance begins and ends within one."""
+    return {**report.observed.transfers, **report.replicas.transfers}

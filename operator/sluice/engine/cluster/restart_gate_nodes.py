@@ -87,7 +87,9 @@ def _add_pod_facts(objects: ClusterObjects, node: NodeState, now: datetime) -> N
     pod = objects.get("Pod", names.pod(node.name))
     if pod is None or _is_scaled_down(objects, node.name):
         # Only brokers of the spec have a time in the status, so a refused pod of a leaving node counts at once.
-        return replace(node, stopping=True, overdue=node.leaving and node.name in objects.delays)
+        # So does a node that Sluice can't create.
+        is_unawaited = node.leaving or objects.get("StatefulSet", node.name) is None
+        return replace(node, stopping=True, overdue=is_unawaited and node.name in objects.delays)
     since, recovery = unready_since(pod), objects.recoveries.get(node.name)
     # An operator that has just started may not have seen the broker's metrics yet.
     may_recover = recovery is not None and not recovery.recovering and recovery.is_worth_waiting_for(now)

@@ -16,7 +16,6 @@ from sluice.api.placement import Transfer
 from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
-from sluice.engine.runtime.errors import UserError
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
@@ -209,7 +208,7 @@ class ObservedCluster:
         away: since when brokers haven't served, by broker id.
         settling: a node has just become ready, so replicas may still be catching up.
         problems: parts of the spec that aren't done.
-        refused: why Kubernetes refuses the StatefulSet of a node. The other nodes are looked after all the same.
+        notes: warnings for the message of the Ready condition.
         keys: certificates and CAs that brokers reload.
         drains: brokers that the annotation asks to drain.
         removed_ids: the accepted ``removedIds`` of all pools.
@@ -224,7 +223,7 @@ class ObservedCluster:
     away: Mapping[int, str] = field(default_factory=dict)
     settling: bool = False
     problems: Sequence[Problem] = ()
-    refused: UserError | None = None
+    notes: Sequence[str] = ()
     keys: KeysView = field(default_factory=KeysView)
     drains: DrainRequests = field(default_factory=DrainRequests)
     removed_ids: Sequence[int] = ()

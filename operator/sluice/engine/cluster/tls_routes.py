@@ -72,15 +72,19 @@ class GatewayRoutes:
             return RoutesResult([NOT_INSTALLED], everyone)
         cluster, owner = self._cluster, self._cluster.owner_reference()
         desired = tls_routes(cluster.name, cluster.namespace, self._listeners, brokers, owner, self._version)
-        try:
-            routes = [await self._objects.ensure(body) for body in desired]
-        except (UserError, WaitingError) as error:
-            # Kafka runs without them, so everything else goes on.
-            return RoutesResult(
-                [Problem(error.reason, error.message, waiting=isinstance(error, WaitingError))], everyone
-            )
+        routes = []
+        refusals = []
+        refused_listeners = set()
+        for body in desired:
+            try:
+                routes.append(await self._objects.ensure(body))
+            except (UserError, WaitingError) as error:
+                # Kafka runs without routes, so not even a new cluster waits for them.
+                refusals.append(Problem(error.reason, error.message, waiting=isinstance(error, WaitingError)))
+                refused_listeners.add(body["metadata"]["labels"][labels.LISTENER])
         absent = [gateway for gateway in gateways_of(routes) if await self._is_absent(gateway)]
-        return RoutesResult(route_problems(routes, absent), unserved_listeners(routes, absent))
+        problems = [*refusals[:1], *route_problems(routes, absent)]
+        return RoutesResult(problems, unserved_listeners(routes, absent) | refused_listeners)
 
     async def _served_version(self) -> str | None:
         for version in (f"{GATEWAY_GROUP}/{known}" for known in KNOWN_VERSIONS):

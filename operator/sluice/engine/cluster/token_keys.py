@@ -84,11 +84,12 @@ class TokenKeys:
         ]
         files = key_files([(reading.listener, reading.answer) for reading in readings], present, in_use)
         if files.data:
-            await objects.ensure(
-                keys_config_map(cluster.name, cluster.namespace, files.data, cluster.owner_reference())
-            )
+            with objects.attempt():
+                await objects.ensure(
+                    keys_config_map(cluster.name, cluster.namespace, files.data, cluster.owner_reference())
+                )
         elif (body := objects.get("ConfigMap", names.token_keys(cluster.name))) is not None:
-            await objects.delete(body)
+            await objects.discard(body)
         return files
 
     async def _read(self, key: Key, listeners: list[Listener], *, issuer_known: bool) -> list[_Reading]:

@@ -32,25 +32,16 @@ async def ensure_claims(
     growing: list[str] = []
     unapplied: dict[Problem, list[str]] = defaultdict(list)
     for node in nodes:
-        body, storage = objects.get(_CLAIM, node.volume_claim), node.pool.storage
-        if body is not None and "deletionTimestamp" in body["metadata"]:
-            continue  # it goes when its pod does, and is created again then
-        if body is None:
-            if not encryption.refuses(node):
-                await objects.create(encryption.with_class(node, _build_claim(objects, node, identity)))
+        is_in_use = False
+        with objects.attempt(node.name):
+            is_in_use = await _ensure_claim(objects, node, identity, encryption)
+        if not is_in_use:
             continue
-        objects.refuse_foreign(body)
-        retired = labels.RETIRED_ANNOTATION in (body["metadata"].get("annotations") or {})
-        unused = retired or not identity.bootstrapped
-        if unused and volumes.waits_for_another_class(body, storage.storage_class_name):
-            await objects.delete(body)  # the next reconciliation creates it again
-            continue
-        if retired:
-            # Written before the node can be there: from now on its volume counts again.
-            await objects.patch(body, {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: None}}})
-        problems += [problem] if (problem := await _resize(objects, node)) else []
-        for problem in filter(None, [await _set_metadata(objects, node), await _set_attributes(objects, node)]):
-            unapplied[problem].append(node.volume_claim)
+        storage = node.pool.storage
+        with objects.attempt():
+            problems += filter(None, [await _resize(objects, node)])
+            for problem in filter(None, [await _set_metadata(objects, node), await _set_attributes(objects, node)]):
+                unapplied[problem].append(node.volume_claim)
         growing += filter(None, [volumes.explain_pending_resize(_get_claim(objects, node), storage.size)])
     if growing:
         message = f"volumes are being resized while Kafka keeps running: {'; '.join(growing[:_NAMED])}"
@@ -58,6 +49,29 @@ async def ensure_claims(
     for problem in sorted(unapplied, key=lambda problem: problem.waiting)[:_NAMED]:
         problems.append(replace(problem, message=f"{name_items('volume', unapplied[problem])}: {problem.message}"))
     return problems
+
+
+async def _ensure_claim(
+    objects: ClusterObjects, node: Node, identity: ClusterIdentity, encryption: PoolEncryption
+) -> bool:
+    """Create, replace or revive a node's claim. Return whether it existed already and remains, so it can be updated."""
+    body = objects.get(_CLAIM, node.volume_claim)
+    if body is None:
+        if not encryption.refuses(node) and node.pool.name not in objects.unrecorded_pools:
+            await objects.create(encryption.with_class(node, _build_claim(objects, node, identity)))
+        return False
+    if "deletionTimestamp" in body["metadata"]:
+        return False  # it goes when its pod does, and is created again then
+    objects.refuse_foreign(body)
+    retired = labels.RETIRED_ANNOTATION in (body["metadata"].get("annotations") or {})
+    unused = retired or not identity.bootstrapped
+    if unused and volumes.waits_for_another_class(body, node.pool.storage.storage_class_name):
+        await objects.delete(body)  # the next reconciliation creates it again
+        return False
+    if retired:
+        # Written before the node can be there: from now on its volume counts again.
+        await objects.patch(body, {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: None}}})
+    return True
 
 
 def _build_claim(objects: ClusterObjects, node: Node, identity: ClusterIdentity) -> Body:

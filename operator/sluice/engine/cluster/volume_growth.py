@@ -11,7 +11,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
-from sluice.kube.errors import ForbiddenError, InvalidError
+from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
@@ -79,12 +79,13 @@ async def _list_classes(context: Context) -> list[Body] | None:
 async def _advance(context: Context, objects: ClusterObjects, node: Node, volume: GrowingVolume) -> GrowthPlan:
     cluster, now = objects.cluster, context.clock()
     if volume.pod is not None and needs_new_pod(volume, now):
-        await objects.delete(volume.pod)
-        message = (
-            f"Sluice deleted pod {node.pod}, which was waiting on a full disk, so that Kubernetes expands the file "
-            "system when it mounts the volume again"
-        )
-        context.events.publish(cluster, "Normal", Reason.GROWING_VOLUMES, message)
+        with objects.attempt(node.name):
+            await objects.delete(volume.pod)
+            message = (
+                f"Sluice deleted pod {node.pod}, which was waiting on a full disk, so that Kubernetes expands the file "
+                "system when it mounts the volume again"
+            )
+            context.events.publish(cluster, "Normal", Reason.GROWING_VOLUMES, message)
     outcome = plan = plan_growth(volume, now)
     for size in plan.sizes:
         # In the same write, so that the larger request is never taken for a lowered storage.size.
@@ -92,7 +93,9 @@ async def _advance(context: Context, objects: ClusterObjects, node: Node, volume
         patch = {"metadata": {"annotations": marks}, "spec": {"resources": {"requests": {"storage": size}}}}
         try:
             await objects.patch(volume.claim, patch)
-        except (ForbiddenError, InvalidError) as error:
+        except KubeError as error:
+            if not (error.is_refusal or error.is_webhook_failure):
+                raise
             outcome = report_rejected_growth(size, str(error))
         else:
             message = f"expanding volume {node.volume_claim} from {size_of(volume.claim)} to {size}, because {plan.why}"

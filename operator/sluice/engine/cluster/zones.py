@@ -52,7 +52,8 @@ async def place_nodes(
         claim = _get_claim(objects.get, node)
         is_placed = node.zone is not None and node.pool.name not in problems
         if is_placed and claim is not None and _read_record(claim) != node.zone:
-            await objects.patch(claim, {"metadata": {"annotations": {labels.ZONE_ANNOTATION: node.zone}}})
+            with objects.attempt():
+                await objects.patch(claim, {"metadata": {"annotations": {labels.ZONE_ANNOTATION: node.zone}}})
     nodes = [replace(node, spreads=_is_spread(objects, node)) for node in planned.nodes]
     return replace(planned, nodes=nodes), list(problems.values())
 

@@ -71,8 +71,9 @@ async def recover_lost_nodes(
             isinstance(verdict, ReplaceVolume)
             and (claim := objects.get("PersistentVolumeClaim", stranded.claim)) is not None
         ):
-            await objects.delete(claim)
-            coming.append(stranded.node.name)
+            with objects.attempt(stranded.node.name):
+                await objects.delete(claim)
+                coming.append(stranded.node.name)
         problems.append(Problem(Reason.MACHINE_LOST, verdict.why, waiting=not isinstance(verdict, KeepLostVolume)))
     return problems
 
@@ -90,10 +91,10 @@ async def _force_delete_pods(
         if machine is None or not lost_kubernetes_nodes.is_machine_ready(machine):
             silent.add(node.id)
         if (how := lost_kubernetes_nodes.plan_pod_removal(pod, machine, now)) is not None:
-            context.events.publish(
-                objects.cluster, "Warning", Reason.MACHINE_LOST, f"{node.pod} on {name}: {how.value}"
-            )
-            await objects.delete(pod, force=how is lost_kubernetes_nodes.PodRemoval.FORCE)
+            with objects.attempt(node.name):
+                await objects.delete(pod, force=how is lost_kubernetes_nodes.PodRemoval.FORCE)
+                message = f"{node.pod} on {name}: {how.value}"
+                context.events.publish(objects.cluster, "Warning", Reason.MACHINE_LOST, message)
     return silent
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import secrets
 from collections.abc import Collection, Mapping
+from contextlib import nullcontext
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -260,6 +261,22 @@ class WantedAuthority:
 
     def _create_authority(self, now: datetime) -> KeyPair:
         return new_authority(self._cluster.name, self._subject, now, self._policy.lifetime(self._subject))
+
+
+async def write_client_secret(objects: ClusterObjects, name: str, data: Mapping[str, str]) -> bool:
+    """Write a Secret with the ``ca.crt`` that clients or the operator trust, and return whether it has changed.
+
+    Nodes may present another CA only after their clients have it. Otherwise, nodes' certificates are renewed even if
+    Kubernetes refuses this Secret.
+
+    Raises:
+        UserError, WaitingError: the Secret can't be written, and has other CAs.
+    """
+    before = objects.read_secret(name)
+    has_other_cas = before.get("ca.crt") not in (None, data["ca.crt"])
+    with nullcontext() if has_other_cas else objects.attempt():
+        await objects.ensure(objects.owned_secret(name, data))
+    return objects.read_secret(name) != before
 
 
 def new_authority(cluster: str, subject: Subject, now: datetime, lifetime: timedelta) -> KeyPair:

@@ -142,9 +142,10 @@ class ListenerFiles:
         failures = await asyncio.gather(*(self._failure(stored, peer, client) for stored in unloaded))
         for stored, failure in zip(unloaded, failures, strict=True):
             if failure is None:
-                await self._objects.patch(
-                    stored.body, {"metadata": {"annotations": {labels.UNLOADED_ANNOTATION: None}}}
-                )
+                with self._objects.attempt(stored.node):
+                    await self._objects.patch(
+                        stored.body, {"metadata": {"annotations": {labels.UNLOADED_ANNOTATION: None}}}
+                    )
             else:
                 self.failures[stored.node] = failure
 
@@ -160,17 +161,19 @@ class ListenerFiles:
         present, wanted = {stored.id: stored for stored in self.all()}, {want.node.id: want for want in wants}
         for broker in sorted(present.keys() | wanted.keys()):
             stored, want = present.get(broker), wanted.get(broker)
-            if stored is not None:
-                self._objects.refuse_foreign(stored.body)
-            before = stored.files if stored else {}
-            files, hosts = self._files(stored, want)
-            files |= trusted
-            others = {name: before.get(OWN) if text is None else text for name, text in files.items()}
-            renewed = stored is not None and (stored.annotation(labels.ROTATIONS_ANNOTATION) or "0") != str(rotation)
-            own = node_files.keystore(leaf(broker, stored, hosts, renewed or others != before))
-            data = {name: own if text is None else text for name, text in files.items()}
-            if data != before:
-                await self._write(stored, want, data, rotation)
+            with self._objects.attempt(stored.node if stored else wanted[broker].node.name):
+                if stored is not None:
+                    self._objects.refuse_foreign(stored.body)
+                before = stored.files if stored else {}
+                files, hosts = self._files(stored, want)
+                files |= trusted
+                others = {name: before.get(OWN) if text is None else text for name, text in files.items()}
+                recorded = stored.annotation(labels.ROTATIONS_ANNOTATION) if stored else None
+                renewed = stored is not None and (recorded or "0") != str(rotation)
+                own = node_files.keystore(leaf(broker, stored, hosts, renewed or others != before))
+                data = {name: own if text is None else text for name, text in files.items()}
+                if data != before:
+                    await self._write(stored, want, data, rotation)
 
     def _files(
         self, stored: BrokerSecret | None, want: WantedFiles | None

@@ -413,7 +413,8 @@ class ListenerCertificates:
                 switches.append(wait.planned.replace(microsecond=0))
             problems += [_problem(listener.name, defect, chain, stopped, self._now) for defect in found]
         await self._record(former | chains)
-        await CertificateSources(self._objects, self._now).delete_unused(where.former)
+        with self._objects.attempt():
+            await CertificateSources(self._objects, self._now).delete_unused(where.former)
         valid = {name: chain for name, chain in chains.items() if chain.valid_at(self._now)}
         return PresentedCertificates(
             {name: KeyPair(chain.presented_pem, chain.key_pem) for name, chain in valid.items()},
@@ -523,7 +524,7 @@ class ListenerCertificates:
             body["metadata"]["labels"][labels.PART] = _PART
             await self._objects.ensure(body)
         elif (present := self._objects.get("Secret", self._name)) is not None:
-            await self._objects.delete(present)
+            await self._objects.discard(present)
 
 
 def _problem(

@@ -9,7 +9,14 @@ from typing import Final
 from sluice.api.certificates import KeyStatus, Subject
 from sluice.api.objects import key_of
 from sluice.api.reasons import Reason
-from sluice.engine.cluster.keys.authority import KeySecret, WantedAuthority, bundle_certificates, key_pair_data, life_of
+from sluice.engine.cluster.keys.authority import (
+    KeySecret,
+    WantedAuthority,
+    bundle_certificates,
+    key_pair_data,
+    life_of,
+    write_client_secret,
+)
 from sluice.engine.cluster.keys.client_trust import SecretsWithoutCa, find_users_lacking_ca
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.reconciler import Context
@@ -116,7 +123,7 @@ class ListenersAuthority:
         before = self._objects.read_secret(name).get("ca.crt")
         self.chains = bundle_certificates(with_issuers(given, before or ""))
         trusted = bundle_certificates(self.chains, self._further(self.trusted))
-        await self._objects.ensure(self._objects.owned_secret(name, {"ca.crt": trusted}))
+        await write_client_secret(self._objects, name, {"ca.crt": trusted})
         if before not in (None, trusted):
             for kind in ("User", "ReplayJob", "Archive"):
                 for body in self._context.index.of_cluster(self._cluster.key, kind):

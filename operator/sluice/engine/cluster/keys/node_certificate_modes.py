@@ -90,7 +90,7 @@ class KeysAtStart:
 
         if self._files is not None:
             trusted = node_files.truststores(self._keys.trusted_pem, self._keys.trusted_clients_pem)
-            await self._files.ensure(wants, trusted, leaf, 0)
+            await self._files.ensure([want for want in wants if want.node.id in self._pairs], trusted, leaf, 0)
 
     def view(self) -> KeysView:
         """The state of the keys after this reconciliation, for the status."""

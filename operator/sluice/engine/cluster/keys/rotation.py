@@ -22,6 +22,7 @@ from sluice.engine.cluster.keys.authority import (
     key_pair_data,
     life_of,
     unusable_ca_error,
+    write_client_secret,
 )
 from sluice.engine.cluster.keys.broker_certificate_secrets import BrokerSecret, ListenerFiles, WantedFiles
 from sluice.engine.cluster.keys.certificate_reload import describe_loading_brokers, files_view
@@ -202,8 +203,7 @@ class ReloadedKeys:
                 bundle_certificates(self._quorum.secret.pair.cert_pem, stored.get("quorum-ca.crt", "")),
             )
             data |= {**key_pair_data(self._quorum.for_operator(known), "quorum"), "quorum-ca.crt": chains}
-        await self._objects.ensure(self._objects.owned_secret(name, data))
-        if data != stored:
+        if await write_client_secret(self._objects, name, data):
             self._context.clusters.invalidate(self._cluster.key)
 
     def _leaf(self, _broker: int, stored: BrokerSecret | None, hosts: frozenset[str], changed: bool) -> KeyPair:

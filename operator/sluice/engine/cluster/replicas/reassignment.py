@@ -168,7 +168,7 @@ class ReplicaMover:
             await self._rebalances.elect(admin, turn, placed, step, has_cold_broker=bool(decided.cold))
             for broker in step.forget:
                 if (body := objects.get("ConfigMap", names.placements(cluster.name, broker))) is not None:
-                    await objects.delete(body)
+                    await objects.discard(body)
             replicas = turn.add_wait(_remaining_transfers(step, observed.transfers, placed))
             replicas = explain_closed_brokers(replicas, step, placed, kafka, drains, {} if cordons.lifted else rejected)
             replicas = add_drains(replicas, observed, drains, cordons, list_givers(placed, step.begin, rejected))
@@ -384,8 +384,9 @@ class BrokerRemover:
             if step in _GOES and (why := departure.why_kept(node)) is not None:
                 waits += [] if leaving.stop_requested else [f"{observed.leaving[node]}: {why}"]
                 continue
-            if step is not RemovalStep.STOP or not await block_evictions(self._objects):
-                await self._carry_out(cluster, node, stateful_set, step)
+            with self._objects.attempt(observed.leaving[node]):
+                if step is not RemovalStep.STOP or not await block_evictions(self._objects):
+                    await self._carry_out(cluster, node, stateful_set, step)
             return []
         return waits if waits or any(departure.stop_requested.values()) else None
 

@@ -9,6 +9,7 @@ from functools import cache
 from typing import Any, Final
 
 from sluice.api.containers import OWN_CONTAINER
+from sluice.api.node_restart import NodeRestartState
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
@@ -53,6 +54,7 @@ def node_states(
     ``ends``: end of the certificates with which nodes run, by the node's name.
     """
     states = []
+    request = objects.cluster.status.restart
     for node in nodes:
         stateful_set = objects.get("StatefulSet", node.name)
         pod = objects.get("Pod", node.pod)
@@ -72,9 +74,11 @@ def node_states(
         if lacks and health is not NodeHealth.READY:
             trouble = lacks
         if wanted is None:
-            trouble = "its address isn't known yet"
+            trouble = "its address or its certificate isn't available yet"
         stale = why_stale(pod or (stateful_set or {}).get("spec", {}).get("template"), wanted)
-        is_back = health is NodeHealth.READY and stale is None
+        # If the pod's deletion is refused, removing the mark of the restart would cause a write in every attempt.
+        is_requested = request is not None and request.node == node.id and request.state is NodeRestartState.WAITING
+        is_back = health is NodeHealth.READY and stale is None and not is_requested
         states.append(
             NodeState(
                 id=node.id,

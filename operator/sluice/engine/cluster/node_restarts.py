@@ -1,0 +1,117 @@
+"""The step of a cluster's reconciliation that restarts at most one node: for an upgrade, a certificate or a request."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.eviction_lock import block_evictions
+from sluice.engine.cluster.node_requests import decide_requested_restart, delete_requested_pod
+from sluice.engine.cluster.nodes import delete_unused_files
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.cluster.status import PHASES
+from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster
+from sluice.engine.cluster.upgrade.restarts import delete_former_pod, write_template
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait
+from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
+
+DecideUpgrade = Callable[[ObservedCluster, KafkaView], Awaitable[NodeDecision]]
+
+
+async def restart_next_node(
+    context: Context, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decide: DecideUpgrade
+) -> NodeDecision:
+    """Take the next step of an upgrade or a rolling restart, or else the requested restart. Return what was done."""
+    decided = await _advance_rolling_restart(context, objects, observed, kafka, decide)
+    decided = await _restart_on_request(context, objects, observed, kafka, decided)
+    cluster = objects.cluster
+    if decided.makes_progress:
+        progress = {(cluster.namespace, cluster.name): context.clock().timestamp()}
+        context.metrics.replace(cluster.key, context.metrics.roll_progress, progress)
+    match decided.step:
+        case RecordUpgrade(status=changed, message=message, warning=warning) if message:
+            # The status write at the end stores the record, and the next reconciliation relies on it.
+            context.events.publish(cluster, "Warning" if warning else "Normal", PHASES[changed.phase], message)
+        case NodesUpToDate() if not decided.view.stale:
+            await delete_unused_files(objects, observed.desired.stateful_sets.values())
+    return decided
+
+
+async def _advance_rolling_restart(
+    context: Context, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decide: DecideUpgrade
+) -> NodeDecision:
+    """Restart the node whose turn it is.
+
+    If Kubernetes refuses that, an upgrade waits, because its order matters. Other restarts, such as those for new
+    certificates, continue with the next node.
+    """
+    first = await decide(observed, kafka)
+    decided = first
+    deferred = first
+    while isinstance(decided.step, RestartNode | AdvanceNode):
+        node = decided.step.node
+        if (done := await _restart(context, objects, observed, decided, decided.step)) is not None:
+            return replace(done, view=first.view)
+        deferred = replace(first, step=DeferRestarts(f"Sluice can't restart {node.name}"))
+        if isinstance(decided.step, AdvanceNode):
+            break
+        observed = _skip_restart(observed, node.id)
+        decided = await decide(observed, kafka)
+        if isinstance(decided.step, RestartWait):
+            return replace(first, step=decided.step)
+        if not isinstance(decided.step, RestartNode):
+            break
+    return deferred
+
+
+async def _restart_on_request(
+    context: Context, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision
+) -> NodeDecision:
+    requested = decide_requested_restart(context, objects, observed, kafka, decided)
+    if not (requested.is_requested and isinstance(requested.step, RestartNode)):
+        return requested
+    done = await _restart(context, objects, observed, requested, requested.step)
+    why = "Kubernetes doesn't accept a change that the restart needs. The cluster's Ready condition has the error"
+    return done or replace(decided, request_waits=why)
+
+
+async def _restart(
+    context: Context,
+    objects: ClusterObjects,
+    observed: ObservedCluster,
+    decided: NodeDecision,
+    step: RestartNode | AdvanceNode,
+) -> NodeDecision | None:
+    """Block evictions, write the node's template and delete its pod. Each of these relies on the one before.
+
+    Returns:
+        The decision, which is changed to a wait if a pod has gone down in the meantime. None after a refusal.
+    """
+    name = step.node.name
+    with objects.attempt() as blocking:
+        if down := await block_evictions(objects):
+            why = [f"pod {pod} has just been evicted or has stopped" for pod in down]
+            return replace(decided, step=RestartWait(why, blocked=False, brief=True))
+    if blocking.failed:
+        return None
+    with objects.attempt(name) as restart:
+        if not decided.keeps_template:
+            await write_template(objects, observed, step, context.clock())
+        elif (stateful_set := objects.get("StatefulSet", name)) is not None:
+            objects.refuse_foreign(stateful_set)  # while it is being deleted, it wouldn't create the next pod
+        await (delete_requested_pod if decided.is_requested else delete_former_pod)(objects, name)
+    if restart.failed:
+        return None
+    message = ". ".join([f"restarting {name}: {step.why}", *step.notes])
+    context.events.publish(objects.cluster, "Normal", Reason.ROLLING, message)
+    return decided
+
+
+def _skip_restart(observed: ObservedCluster, node_id: int) -> ObservedCluster:
+    members = [
+        replace(member, node=replace(member.node, why_stale=None)) if member.node.id == node_id else member
+        for member in observed.view.members
+    ]
+    return replace(observed, view=replace(observed.view, members=members))
