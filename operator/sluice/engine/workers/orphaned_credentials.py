@@ -10,8 +10,9 @@ import logging
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.objects import Cluster, InvalidSpecError, Key, parse
+from sluice.api.objects import Cluster, InvalidSpecError, Key, key_of, parse
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.topic_policies import find_sibling_clusters
 from sluice.engine.workers.passwords import revoke_logins
 from sluice.engine.workers.worker_set import WorkerKind
 from sluice.kafka.admin.client import KafkaAdmin
@@ -46,7 +47,7 @@ class OrphanedCredentials:
         try:
             known = await admin.describe_scram_of(run_prefix(kind.noun))
             allowed = {acl.principal.removeprefix(principal("")) for acl in await admin.describe_acls()}
-            runs = {kind.run_name(parse(body)) for body in self._context.index.of_cluster(cluster.key, kind.kind)}
+            runs = self._list_runs(cluster)
             users = sorted({*known, *allowed})
             left = [user for user in users if (run := find_run_name(kind.noun, user)) and run not in runs]
             await revoke_logins(admin, left, known)
@@ -57,3 +58,9 @@ class OrphanedCredentials:
         if left:
             message = "%s: deleted the credentials and ACLs of %s, left by deleted %ss"
             logger.info(message, cluster.key, ", ".join(left), kind.noun)
+
+    def _list_runs(self, cluster: Cluster) -> set[str]:
+        """Run names of the owners in this Kafka, also of those that reach it through another MessagingCluster."""
+        keys = [cluster.key, *map(key_of, find_sibling_clusters(self._context, cluster))]
+        owners = [body for key in keys for body in self._context.index.of_cluster(key, self._kind.kind)]
+        return {self._kind.run_name(parse(body)) for body in owners}

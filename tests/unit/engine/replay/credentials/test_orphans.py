@@ -50,6 +50,20 @@ async def test_what_a_replay_uses_stays_under_each_of_its_names(world: World) ->
     assert (set(world.traces.scram), world.traces.acls) == ({user, f"{user}-2"}, before)
 
 
+@pytest.mark.parametrize(("cluster_id", "stays"), [("cluster", True), ("another", False)])
+async def test_a_replay_through_another_cluster_object_keeps_its_login_in_the_same_kafka(
+    world: World, cluster_id: str, stays: bool
+) -> None:
+    world.merge(CLUSTER, {"status": {"clusterId": cluster_id}})
+    own = world.put("MessagingCluster", "own", world.get(CLUSTER)["spec"], namespace=CLUSTER.namespace)
+    world.merge(own, {"status": {"clusterId": "cluster"}})
+    leftovers = OrphanedCredentials(world.context, REPLAY_WORKERS)
+    for _ in range(2):
+        await leftovers.sweep(world.resource(own), await world.admin())
+        world.now += timedelta(minutes=10)
+    assert bool(world.traces.scram) == stays
+
+
 async def test_a_kafka_that_refuses_is_asked_again_later(world: World) -> None:
     world.delete(JOB, force=True)
     leftovers = OrphanedCredentials(world.context, REPLAY_WORKERS)
