@@ -22,8 +22,9 @@ from sluice.cli.printing import format_output
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
+from sluice.plan.text import name_items
 from sluice.plan.topic.changes import kafka_name
-from sluice.plan.window.deleted_topic import KIND, restoring_topic
+from sluice.plan.window.deleted_topic import KIND, list_tracking_labels, restoring_topic
 from sluice.plan.window.lookup import is_open, is_original, parse_windows
 
 _POLL_SECONDS: Final = 0.25
@@ -36,6 +37,7 @@ async def restore_topic(kube: Kube, name: str, output: str | None, seconds: floa
     window = await _find_window(kube, name, namespace)
     if output is not None:
         print(format_output(restoring_topic(window), output))
+        _note_omitted_labels(window)
         return 0
     await _request_restore(kube, window)
     return await _wait_for_restore(kube, window, time.monotonic() + seconds)
@@ -82,6 +84,7 @@ async def _request_restore(kube: Kube, window: DeletedTopic) -> None:
                 f"topic {window.spec.topic_name} belonged to namespace {former.namespace}, which no longer exists."
                 f" Create it again (kubectl create namespace {former.namespace}), and repeat this command"
             )
+        _note_omitted_labels(window)
         return
     topic: Topic = parse(body, to_act=False)
     if topic.deleting:
@@ -93,6 +96,15 @@ async def _request_restore(kube: Kube, window: DeletedTopic) -> None:
             f"its name, set spec.topicName: {window.spec.topic_name}, and apply it"
         )
     await annotate_resource(kube, topic, {RESTORE_ANNOTATION: window.name})
+
+
+def _note_omitted_labels(window: DeletedTopic) -> None:
+    if names := list_tracking_labels(window):
+        typer.echo(
+            f"{name_items('label', names, 'are')} left out, so that a GitOps tool doesn't prune the Topic again. If an "
+            "Archive selects the topic by such a label, add the Topic to your repository soon",
+            err=True,
+        )
 
 
 async def _wait_for_restore(kube: Kube, window: DeletedTopic, end: float) -> int:

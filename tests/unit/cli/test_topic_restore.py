@@ -67,7 +67,8 @@ async def test_the_topic_comes_back_with_its_labels_and_without_the_marks_of_the
 ) -> None:
     key = await put_used_topic(world)
     marks = {"owner": "shop", "argocd.argoproj.io/tracking-id": "shop:sluice.dev/Topic:ns/orders"}
-    world.merge(key, {"metadata": {"labels": {"team": "shop"}, "annotations": marks}})
+    labels = {"team": "shop", "app.kubernetes.io/instance": "shop", "applyset.kubernetes.io/part-of": "applyset-1"}
+    world.merge(key, {"metadata": {"labels": labels, "annotations": marks}})
     world.delete(key)
     await settle_all(world)
     assert await restore(output="yaml") == 0
@@ -75,7 +76,10 @@ async def test_the_topic_comes_back_with_its_labels_and_without_the_marks_of_the
     assert (printed["labels"], set(printed["annotations"])) == ({"team": "shop"}, {"owner", "sluice.dev/restore"})
     assert not world.exists(key)
     assert await restore() == 0
-    assert "is restored as Topic ns/orders" in capsys.readouterr().out
+    output = capsys.readouterr()
+    assert "is restored as Topic ns/orders" in output.out
+    assert "labels app.kubernetes.io/instance, applyset.kubernetes.io/part-of are left out" in output.err
+    assert world.get(key)["metadata"]["labels"] == {"team": "shop"}
 
 
 async def test_a_topic_that_waits_for_the_name_gets_the_records_and_keeps_its_spec(world: World) -> None:

@@ -23,6 +23,12 @@ KIND: Final = "DeletedTopic"
 _NAME_LENGTH: Final = 200
 _NOT_RESTORED: Final = (f"{GROUP}/", "kubectl.kubernetes.io/", "argocd.argoproj.io/tracking-id")
 """Prefixes of annotations that a restored Topic doesn't get. With its tracking id, Argo CD would prune it."""
+_TRACKING_LABELS: Final = (
+    "app.kubernetes.io/instance",
+    "argocd.argoproj.io/instance",
+    "applyset.kubernetes.io/part-of",
+)
+"""Labels by which Argo CD and ``kubectl apply --prune`` recognize their objects, and prune those that Git lacks."""
 
 
 def window_of(topic: Topic, cluster: MessagingClusterSpec) -> str | None:
@@ -100,13 +106,19 @@ def successor_of(window: DeletedTopic, topic_id: str) -> dict[str, Any]:
     return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": spec.manifest()}
 
 
+def list_tracking_labels(window: DeletedTopic) -> list[str]:
+    """Names of the former Topic's labels that the restored Topic doesn't get."""
+    return [name for name in _TRACKING_LABELS if name in window.spec.former.labels]
+
+
 def restoring_topic(window: DeletedTopic) -> dict[str, Any]:
     """Build the manifest of the former Topic, with the annotation that restores its topic from the window."""
     former = window.spec.former
+    labels = {name: value for name, value in former.labels.items() if name not in _TRACKING_LABELS}
     metadata = {
         "name": former.name,
         "namespace": former.namespace,
-        **({"labels": former.labels} if former.labels else {}),
+        **({"labels": labels} if labels else {}),
         "annotations": {**former.annotations, RESTORE_ANNOTATION: window.name},
     }
     return {"apiVersion": API_VERSION, "kind": "Topic", "metadata": metadata, "spec": former.spec}
