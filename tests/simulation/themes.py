@@ -32,6 +32,7 @@ from tests.simulation.subjects.replays.rewinds import Rewinds
 from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.retention_episodes import RetentionEpisodes
+from tests.simulation.subjects.reverts import Reverts
 from tests.simulation.subjects.service import ServiceFaults
 from tests.simulation.subjects.shared import SHARED
 from tests.simulation.subjects.small_clusters import SMALL
@@ -63,6 +64,7 @@ THEMES = {
     "starts": (ExternalCluster, ReplayWorkers, *STARTS),
     "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords),
     "lifetimes": (ExternalCluster, *LIFETIMES),
+    "reverts": (ExternalCluster, Reverts),
     "lag": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, Consumers, Lag),
     "pace": (ExternalCluster, ReplayWorkers, *PACE),
     "erasures": (*COMMON, Retention, Erasures),
@@ -109,13 +111,24 @@ LENGTHS = {
     "formats": 3,
     "shared": 8,
     "lifetimes": 5,
+    "reverts": 3,
     "operations": 2,
     "production": 8,
     "small": 3,
     "standby": 14,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
-_SHARES = {"shared": 6, "ages": 1, "archives": 1, "disasters": 1, "keys": 1, "production": 0, "small": 0, "standby": 4}
+_SHARES = {
+    "shared": 6,
+    "ages": 1,
+    "archives": 1,
+    "disasters": 1,
+    "keys": 1,
+    "production": 0,
+    "small": 0,
+    "standby": 4,
+    "reverts": 6,
+}
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 
 The theme ``production`` has a benchmark and seeds of its own, and ``small`` has only a few different histories. The

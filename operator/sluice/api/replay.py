@@ -287,7 +287,11 @@ class ReplayJobSpec(Model):
     ttl_seconds_after_finished: int | None = Field(
         default=None,
         ge=0,
-        description="Number of seconds after which a finished ReplayJob is deleted. By default, it is kept.",
+        description=(
+            "Number of seconds after which a finished ReplayJob is deleted. By default, it is kept. A ReplayJob that "
+            "was refused or has failed is always kept, unless it is a dry run, because a GitOps tool would apply it "
+            "again and so repeat the attempt."
+        ),
     )
 
     @model_validator(mode="after")

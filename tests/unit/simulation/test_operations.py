@@ -29,3 +29,9 @@ def test_a_rollback_takes_a_node_on_a_dead_machine_no_further_back_than_the_last
     with story("operations", 1) as simulation:
         simulation.failovers.fail_upgrade_without_broker(after_upgrade=True)
         assert simulation.cluster.read_upgrade()["phase"] == "Reverted"
+
+
+def test_a_cluster_that_was_pruned_while_the_operator_was_away_for_days_keeps_its_volumes():
+    with story("operations", 1) as simulation:
+        simulation.data_loss.delete_cluster(policy="Delete")
+        assert any(notice.reason == "VolumesKept" for notice in simulation.notices)

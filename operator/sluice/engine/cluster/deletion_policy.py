@@ -16,6 +16,7 @@ from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.keys.expiry_metrics import export_stored_expiry
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime import conditions
+from sluice.engine.runtime.deletion import find_deletion_deadline
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh, remove_finalizer
 from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.reconciler import Context
@@ -23,6 +24,7 @@ from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body
 from sluice.plan.cluster.pod_health import pod_health
 from sluice.plan.cluster.restart_gate import NodeHealth
+from sluice.plan.late_requests import REQUEST_LIMIT_TEXT
 from sluice.plan.text import name_items
 
 _LOG = logging.getLogger(__name__)
@@ -89,8 +91,8 @@ class ClusterData:
     async def finalize(self, cluster: Cluster) -> None:
         """Delete or keep the data of a cluster that is being deleted, as its spec says now; then remove its finalizer.
 
-        Data with held topics stays, whatever the spec says. Every step can be repeated. Volumes go first and the
-        identity last: without it, volumes can't be told from those of another Kafka cluster.
+        Data stays, whatever the spec says, if topics are held or the request has expired. Every step can be repeated.
+        Volumes go first and the identity last: without it, volumes can't be told from those of another Kafka cluster.
 
         Raises:
             ChangedError: the object is gone, or its spec has just changed.
@@ -107,7 +109,11 @@ class ClusterData:
                     name_items("topic", held, "are") + " under a RetentionHold",
                 )
             deletes = cluster.spec.deletion_policy is DeletionPolicy.DELETE
-            if deletes and not held and not _is_orphaning(cluster, objects):
+            deletes = deletes and not held and not _is_orphaning(cluster, objects)
+            if deletes and self._is_too_late(cluster, objects):
+                self._warn_of_kept_data(cluster)
+                deletes = False
+            if deletes:
                 for body in [*_volumes(cluster, objects), *_secrets(objects)]:
                     if "deletionTimestamp" not in body["metadata"]:
                         what = f"{body['kind']} {body['metadata']['name']}"
@@ -116,6 +122,21 @@ class ClusterData:
             else:
                 await _disown(objects)
         await remove_finalizer(self._context, cluster)
+
+    def _is_too_late(self, cluster: Cluster, objects: ClusterObjects) -> bool:
+        """Whether the request has expired before the first volume was deleted. Kafka has kept running since then."""
+        volumes = list(_volumes(cluster, objects))
+        has_begun = not volumes or any("deletionTimestamp" in body["metadata"] for body in volumes)
+        return not has_begun and self._context.clock() > find_deletion_deadline(self._context, cluster)
+
+    def _warn_of_kept_data(self, cluster: Cluster) -> None:
+        message = (
+            f"the cluster's volumes and Secrets are kept, because Sluice couldn't delete them within "
+            f"{REQUEST_LIMIT_TEXT} after the MessagingCluster was deleted, and they may contain newer records. Apply "
+            "the MessagingCluster again to continue using them, or apply it and delete it again to delete them"
+        )
+        _LOG.warning("%s: %s", cluster.key, message)
+        self._context.events.publish(cluster, "Warning", "VolumesKept", message)
 
 
 async def _disown(objects: ClusterObjects) -> None:

@@ -27,7 +27,13 @@ from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import snapshot_record
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.group.deletion import explain_kept_group, explain_protected_group, group_origin
+from sluice.plan.group.deletion import (
+    DELETION_EXPIRED,
+    describe_active_group,
+    explain_kept_group,
+    explain_protected_group,
+    group_origin,
+)
 from sluice.plan.group.snapshot_schedule import recorded_snapshots
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.kafka_types import SHARE
@@ -85,6 +91,9 @@ class DeletionStep(GroupStep):
     async def _delete(self, group: ConsumerGroup) -> str | None:
         """Delete the group, then its snapshots; returns why they stay instead."""
         context, name = self._context, group_id(group)
+        deadline = deletion.find_deletion_deadline(context, group)
+        if context.clock() > deadline:
+            return DELETION_EXPIRED
         try:
             cluster = context.clusters.resolve(group.spec.cluster_ref, group.namespace)
         except ClusterRefusesNamespaceError:
@@ -110,10 +119,7 @@ class DeletionStep(GroupStep):
         ]
         if (why := explain_kept_group(group, cluster_id, rivals, elsewhere)) is not None:
             return why
-        active = (
-            f"group {name} can't be deleted from Kafka while it has members: stop its consumers, or set"
-            " deletionPolicy: Retain"
-        )
+        active = describe_active_group(name, deadline)
         if not await save_window_offsets(context, cluster, admin, name):
             raise WaitingError(Reason.GROUP_ACTIVE, active)
         current = await read_fresh(context, group)

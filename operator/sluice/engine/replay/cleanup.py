@@ -27,6 +27,7 @@ from sluice.plan.read_only import says_read_only
 from sluice.plan.replay.parallelism_change import producer_count
 from sluice.plan.replay.progress import final_progress
 from sluice.plan.replay.suspend_resume_cancel import apply_control_tokens, wanted_state
+from sluice.plan.replay.time_to_live import outlives_ttl
 from sluice.plan.times import format_time
 from sluice.plan.workers.logins import generation_of
 
@@ -67,7 +68,9 @@ async def clean_up_deleted(context: Context, job: ReplayJob) -> None:
 
 
 async def delete_if_expired(context: Context, job: ReplayJob) -> float | None:
-    """Delete the object if its TTL is over. Returns the seconds left; None without a TTL, or if paused."""
+    """Delete the object if its TTL is over. Returns the seconds left; None if it is kept."""
+    if outlives_ttl(job.spec, job.status.phase):
+        return None
     now, ttl, ended = context.clock(), job.spec.ttl_seconds_after_finished, job.status.completion_time
     left = None if ttl is None or ended is None or job.paused else ttl - (now - ended).total_seconds()
     if left is not None and left <= 0:

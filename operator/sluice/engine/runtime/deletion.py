@@ -5,15 +5,17 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Collection, Sequence
+from datetime import datetime
 from typing import Final
 
-from sluice.api.objects import KINDS, Key
+from sluice.api.objects import KINDS, AnyResource, Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import ResourceT, call_each, collect_errors
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, WaitingError
 from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty, namespace_stays, remove_finalizer
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.plan.late_requests import deletion_deadline
 from sluice.plan.settings.deleted_cluster_messages import describe_manual_undo
 
 logger = logging.getLogger(__name__)
@@ -70,6 +72,18 @@ async def finalize_resources(
         if resource.key not in errors and duty in (DueCleanup.WARN, DueCleanup.KEEP):
             _warn_of_leftovers(context, cluster, resource, read_only=duty is DueCleanup.KEEP)
     return {key: _retry_soon(error) for key, error in errors.items()}
+
+
+def find_deletion_deadline(context: Context, resource: AnyResource) -> datetime:
+    """The time at which the request to delete an object expires.
+
+    Raises:
+        ChangedError: the object is gone, or isn't being deleted.
+    """
+    body = context.index.get(resource.key)
+    if body is None or body["metadata"]["uid"] != resource.uid or "deletionTimestamp" not in body["metadata"]:
+        raise ChangedError(str(resource.key))
+    return deletion_deadline(body)
 
 
 def _wait_for_writable_cluster(cluster: Key, key: Key) -> WaitingError:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import dataclasses
 import logging
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 from sluice.api.cluster import MessagingClusterSpec
@@ -29,15 +29,17 @@ from sluice.engine.topic.deletion_window_minimum_retention import (
     with_restored_status,
 )
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.partition_ends import group_answers_by_topic
+from sluice.kafka.time_lookup import look_up_times
 from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.hold.held_topics import TopicHold, describe_held_topic
-from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import allows_namespace, find_owners
 from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.topic.adoption import has_open_creation, topic_origin
 from sluice.plan.topic.changes import is_reserved, kafka_name
-from sluice.plan.topic.deletion import TopicInKafka, describe_foreign_topic, explain_kept_topic
+from sluice.plan.topic.deletion import TopicInKafka, describe_foreign_topic, describe_used_topic, explain_kept_topic
 from sluice.plan.topic.requesters import deleter_of
 from sluice.plan.window.deleted_topic import KIND, deleted_topic, deleted_topic_name, window_of
 from sluice.plan.window.lookup import DeletionWindows, find_open_window
@@ -94,14 +96,21 @@ async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -
         elif why is None:
             ours.append(topic)
     denied = await read_held_topics(admin) if ours else set()
+    used, unknown = await _find_used_topics(context, admin, ours, described.found)
     errors |= await confirm_unchanged(context, ours)
     ours = [topic for topic in ours if topic.key not in errors]
-    ids = {name: described.found[name].id for name in map(kafka_name, ours)}
     held = all_held_topics(context.index)
-    holds = {name: held.find(cluster.key, name, topic_id) for name, topic_id in ids.items()}
-    ids = {name: topic_id for name, topic_id in ids.items() if holds[name] is None and name not in denied}
-    waiting = [topic for topic in ours if kafka_name(topic) not in ids]
-    ours = [topic for topic in ours if kafka_name(topic) in ids]
+    holds = {name: held.find(cluster.key, name, described.found[name].id) for name in map(kafka_name, ours)}
+    free = {name for name, hold in holds.items() if hold is None and name not in denied}
+    waiting = [topic for topic in ours if kafka_name(topic) not in free]
+    ours = [topic for topic in ours if kafka_name(topic) in free]
+    for topic in ours:
+        if topic.key in unknown:
+            errors[topic.key] = unknown[topic.key]
+        elif topic.key in used:
+            _warn_of_kept_topic(context, topic, used[topic.key], described.found[kafka_name(topic)])
+    ours = [topic for topic in ours if topic.key not in used and topic.key not in unknown]
+    ids = {name: described.found[name].id for name in map(kafka_name, ours)}
     for topic in ours:
         name = kafka_name(topic)
         logger.warning("%s: topic %s (id %s) is deleted: deletionPolicy is Delete", topic.key, name, ids[name])
@@ -121,6 +130,37 @@ async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -
             known = _with_topic_id(topic, described.found[kafka_name(topic)])
             await _create_deleted_topic(context, cluster.key, cluster.spec, known, [], retained=False)
     return errors | {topic.key: error for topic in ours if (error := deleted.get(kafka_name(topic))) is not None}
+
+
+async def _find_used_topics(
+    context: Context, admin: KafkaAdmin, topics: Sequence[Topic], described: Mapping[str, TopicDescription]
+) -> tuple[dict[Key, str], Errors]:
+    """Find topics with records from after their deletion's deadline. Nobody has asked to delete those records.
+
+    Returns the reasons to keep these topics, and the errors of those that can't be checked.
+    """
+    now = context.clock()
+    deadlines = {topic.key: deletion.find_deletion_deadline(context, topic) for topic in topics}
+    late = [topic for topic in topics if now > deadlines[topic.key]]
+    times = {
+        TopicPartition(kafka_name(topic), partition.id): int(deadlines[topic.key].timestamp() * 1000)
+        for topic in late
+        for partition in described[kafka_name(topic)].partitions
+    }
+    lookups = group_answers_by_topic(await look_up_times(partial(admin.each_offset, topics=described), times))
+    used: dict[Key, str] = {}
+    unknown: Errors = {}
+    for topic in late:
+        name = kafka_name(topic)
+        if name in lookups.errors:
+            unknown[topic.key] = WaitingError(
+                Reason.KAFKA_UNREACHABLE,
+                f"topic {name} isn't deleted yet, because Sluice can't check whether it has received records since "
+                f"the Topic was deleted: {lookups.errors[name].message}",
+            )
+        elif any(lookup.offset is not None for lookup in lookups.found[name].values()):
+            used[topic.key] = describe_used_topic(topic, described[name], deadlines[topic.key])
+    return used, unknown
 
 
 def _warn_of_kept_topic(context: Context, topic: Topic, why: str, found: TopicDescription | None = None) -> None:

@@ -3,12 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import datetime
+from typing import Final
 
 from sluice.api.group import GroupOrigin
 from sluice.api.objects import Body, ConsumerGroup, key_of
 from sluice.api.replay_rewind import RESERVED_GROUPS
 from sluice.plan.group.start_positions import group_id
+from sluice.plan.late_requests import REQUEST_LIMIT_TEXT
 from sluice.plan.ownership import name_in_kafka
+from sluice.plan.times import format_time
+
+DELETION_EXPIRED: Final = (
+    f"Sluice couldn't delete it within {REQUEST_LIMIT_TEXT} after the ConsumerGroup was deleted, and it may still be "
+    "in use"
+)
+
+
+def describe_active_group(name: str, deadline: datetime) -> str:
+    """The message of a deleted ConsumerGroup that waits for the group's members to leave."""
+    return (
+        f"group {name} can't be deleted from Kafka while it has members. Sluice deletes the group if its consumers "
+        f"stop before {format_time(deadline)}, and otherwise keeps it. Applying the ConsumerGroup again doesn't cancel "
+        "the deletion. To cancel it, set deletionPolicy: Retain"
+    )
 
 
 def group_origin(group: ConsumerGroup, cluster_id: str, *, absent: bool) -> GroupOrigin | None:

@@ -125,7 +125,7 @@ def describe_held_topic(name: str, hold: Key | None) -> str:
         return f"topic {name} isn't deleted, because {UNKNOWN_HOLD}. {FIND_HOLD}"
     return (
         f"topic {name} isn't deleted, because {hold} keeps its records. Sluice deletes the topic when its last hold "
-        "ends. To keep the topic after that, set spec.deletionPolicy: Retain"
+        "ends, unless producers keep writing to it. To keep the topic in any case, set spec.deletionPolicy: Retain"
     )
 
 

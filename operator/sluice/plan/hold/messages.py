@@ -97,7 +97,8 @@ def describe_hold_end(
     if doomed:
         sentences.append(
             f"When the last hold ends, Sluice deletes {name_items('topic', doomed)} with all records, because a Topic "
-            "with deletionPolicy: Delete is being deleted"
+            "with deletionPolicy: Delete is being deleted. A topic that producers have kept writing to remains, with "
+            "its own retention"
         )
     if windows:
         ends = join_some([f"{name}: {end}" for name, end in sorted(windows.items())])

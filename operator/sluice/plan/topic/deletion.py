@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import datetime
 
 from sluice.api.objects import Key, Topic
 from sluice.api.topic import DeletionPolicy
 from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.late_requests import REQUEST_LIMIT_TEXT
+from sluice.plan.times import format_time
 from sluice.plan.topic.adoption import delete_command, explain_protected_topic
 from sluice.plan.topic.changes import is_reserved
 
@@ -47,6 +50,15 @@ def explain_kept_topic(
     if (protected := explain_protected_topic(topic, description)) is not None:
         return f"{protected}. To delete it with all its records: {delete_command(topic, description)}"
     return None
+
+
+def describe_used_topic(topic: Topic, description: TopicDescription, deadline: datetime) -> str:
+    """The reason why a topic stays that has received records since the request to delete it expired."""
+    return (
+        f"it may still be in use, because it contains records from after {format_time(deadline)}, which is "
+        f"{REQUEST_LIMIT_TEXT} after the Topic was deleted. To delete it with all its records: "
+        f"{delete_command(topic, description)}"
+    )
 
 
 def describe_foreign_topic(topic: Topic) -> str:

@@ -43,6 +43,8 @@ class DataLoss(Subject):
         cluster.require(promise, simulation.delete(CLUSTER) is None)
         cluster.apply(deletionProtection=False)
         simulation.wait(5)
+        if policy == "Delete" and simulation.seed % 2:
+            self._prune_without_operator()
         simulation.delete(CLUSTER)
         cluster.expect(promise, lambda: simulation.get(CLUSTER) is None and not cluster.nodes.processes)
 
@@ -59,3 +61,25 @@ class DataLoss(Subject):
         cluster.require("a cluster that is applied again adopts what was retained", is_same == (policy == "Retain"))
         if policy == "Delete":
             simulation.moves.begin()
+
+    def _prune_without_operator(self):
+        """The cluster is pruned while no operator runs, and the commit is reverted. Kafka runs on for days."""
+        simulation, cluster = self.simulation, self._cluster
+        claims = self._list_claims()
+        simulation.operator_stays_away = True
+        simulation.operator.kill()
+        simulation.delete(CLUSTER)
+        simulation.skip(2 * _DAY, looks=1)
+        simulation.operator_stays_away = False
+        cluster.expect(
+            "a cluster can be deleted unless it has deletionProtection",
+            lambda: simulation.get(CLUSTER) is None and not cluster.nodes.processes,
+        )
+        cluster.require("an old request destroys nothing when its obstacle goes", self._list_claims() == claims)
+        is_reported = any(notice.reason == "VolumesKept" for notice in simulation.find_notices(CLUSTER))
+        cluster.require("a request that Sluice gives up is reported", is_reported)
+        cluster.begin()
+
+    def _list_claims(self):
+        claims = self.simulation.kubernetes.peek_all("PersistentVolumeClaim", CLUSTER.namespace)
+        return {claim["metadata"]["uid"] for claim in claims}

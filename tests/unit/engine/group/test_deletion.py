@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -67,6 +68,19 @@ async def test_a_group_with_members_is_waited_for_until_the_policy_is_taken_back
     assert waiting.reason is Reason.GROUP_ACTIVE
     world.merge(key, {"spec": {"deletionPolicy": "Retain"}})
     assert await stays(world, key)
+
+
+@pytest.mark.parametrize(("minutes", "kept"), [(15, False), (16, True)])
+async def test_members_are_waited_for_a_quarter_of_an_hour(world: World, minutes: int, kept: bool) -> None:
+    key = await apply_group(world)
+    world.kafka.join("g", "a")
+    world.delete(key)
+    waiting = await world.try_reconcile(key)
+    assert "if its consumers stop before 2026-11-24T00:25:00Z, and otherwise keeps it" in waiting.message
+    world.now += timedelta(minutes=minutes)
+    world.kafka.leave("g")
+    assert await stays(world, key) == kept
+    assert world.reasons == ["GroupKept"] * kept
 
 
 async def test_a_group_that_another_object_names_stays(world: World) -> None:

@@ -253,7 +253,9 @@ def put_topic(world, **spec):
 
 
 def put_object(world, key, spec, rest=None, **metadata):
-    metadata |= {"namespace": key.namespace, "name": key.name, "creationTimestamp": "2026-11-23T00:00:00Z"}
+    # A Rewind that was created a day ago has expired.
+    created = world.now.strftime("%Y-%m-%dT%H:%M:%SZ") if spec.get("mode") == "Rewind" else "2026-11-23T00:00:00Z"
+    metadata |= {"namespace": key.namespace, "name": key.name, "creationTimestamp": created}
     world.store({"kind": key.kind, "metadata": metadata, "spec": spec, **(rest or {})})
 
 

@@ -300,7 +300,8 @@ async def test_a_group_reports_no_loss_and_an_old_snapshot_rewinds_nothing(world
         assert not world.status(key).get("notices")
         assert "lastLoss" not in world.status(key)["snapshots"]
     rewind = {"group": "billing", "to": {"snapshot": backup["snapshots"]["kept"][0]}}
-    await reconcile_often(world, job := world.put("ReplayJob", "back", {"mode": "Rewind", "rewind": rewind}))
+    job = world.put("ReplayJob", "back", {"mode": "Rewind", "rewind": rewind}, creationTimestamp=world.now.isoformat())
+    await reconcile_often(world, job)
     assert world.status(job)["phase"] == "Refused"
     assert read_unconsumed(world.kafka, "billing") == read_unconsumed(lost, "billing")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -10,6 +11,7 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.topic.reconciler import TopicReconciler
+from tests.simulation.kafka import NewRecord
 from tests.unit.engine.world import CLUSTER, World
 
 POLICY = "cleanup.policy"
@@ -99,6 +101,42 @@ async def test_a_held_topic_outlives_its_object_until_the_hold_ends(world: World
     assert "orders" in world.kafka.topics
     assert (key.name, "Held") in {event[:2] for event in world.events}
     end(world, held_by)
+    await world.settle(key)
+    assert "orders" not in world.kafka.topics
+
+
+async def delete_under_hold(world: World) -> tuple[Key, Key]:
+    key = world.put("Topic", "orders", {"deletionPolicy": "Delete", "allowRemovalOf": world.kafka.topics["orders"].id})
+    await world.settle(key)
+    held_by = hold(world)
+    world.delete(key)
+    return key, held_by
+
+
+@pytest.mark.parametrize(("minutes", "kept"), [(14, False), (16, True)])
+async def test_a_deletion_behind_a_hold_spares_records_from_long_after_it(
+    world: World, minutes: int, kept: bool
+) -> None:
+    key, held_by = await delete_under_hold(world)
+    world.now += timedelta(minutes=minutes)
+    world.kafka.produce("orders", 0, NewRecord(b"key", b"value"))
+    world.now += timedelta(days=90)
+    assert (await world.try_reconcile(key)).reason is Reason.HELD
+    end(world, held_by)
+    await world.settle(key)
+    assert not world.exists(key)
+    assert ("orders" in world.kafka.topics) == kept
+    assert ("TopicKept" in world.reasons) == kept
+
+
+async def test_a_late_deletion_waits_while_kafka_does_not_show_the_newest_records(world: World) -> None:
+    key, held_by = await delete_under_hold(world)
+    world.now += timedelta(days=90)
+    end(world, held_by)
+    world.kafka.refuses["ListOffsets"] = "TOPIC_AUTHORIZATION_FAILED"
+    assert "can't check whether it has received records" in (await world.try_reconcile(key)).message
+    assert "orders" in world.kafka.topics
+    world.kafka.refuses.clear()
     await world.settle(key)
     assert "orders" not in world.kafka.topics
 

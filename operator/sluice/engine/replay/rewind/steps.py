@@ -62,6 +62,7 @@ from sluice.plan.replay.rewind.new_group_offsets import (
 from sluice.plan.replay.rewind.status_messages import (
     BUSY_SECONDS,
     UNDOABLE,
+    explain_expired_request,
     report_busy_group,
     report_rewind_cancelled,
     report_rewind_planned,
@@ -212,6 +213,8 @@ class RewindSteps:
             return report_failed(Reason.DEADLINE_EXCEEDED, message, None)
         if entry is None and not job.spec.dry_run and (why := await self._audit.explain_lost_entry(job)) is not None:
             return report_rewind_refused(job, why)
+        if (why := explain_expired_request(job, now)) is not None:
+            return report_rewind_refused(job, why)
         snapshot = await self._find_snapshot(job, admin, ledger)
         if isinstance(snapshot, NoSnapshot):
             return report_rewind_refused(job, snapshot.why)
@@ -270,6 +273,8 @@ class RewindSteps:
         done: RewindPlan,
         found: MarkedPositions,
     ) -> RewindMove | ReplayReport:
+        if (why := explain_expired_request(job, self._context.clock())) is not None:
+            return report_rewind_refused(job, why)
         observed = await observe_for_undo(admin, done, found.positions)
         if (who := describe_busy_group(observed.group, observed.members)) is not None:
             return self._wait(job, who) or report_rewind_refused(job, f"{who}: {_STOP_THEM}")

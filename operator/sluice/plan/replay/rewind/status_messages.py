@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, Wanted
+from sluice.plan.late_requests import REQUEST_LIMIT
 from sluice.plan.replay.rewind.new_group_offsets import RewindPlan, describe_rewind, rewind_status, summarize_rewind
 from sluice.plan.replay.status_messages import ReplayReport, ReplayStanding, report_end, report_planned, report_refused
 from sluice.plan.start_warnings import DELETED, UNDATED
@@ -18,6 +19,7 @@ from sluice.plan.times import format_time
 BUSY_SECONDS: Final = 2.0
 """Poll interval for a Rewind whose group has members."""
 UNDOABLE: Final = (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
+_WAITING_FOR_PEOPLE: Final = (ReplayPhase.SUSPENDED, ReplayPhase.AWAITING_APPROVAL)
 _NOT_AGAIN: Final = (
     "Applying the same spec again won't restart the Rewind. To run it again, delete this ReplayJob and apply it with "
     "another spec.runId"
@@ -26,8 +28,22 @@ _NOT_AGAIN: Final = (
 
 def rewind_start_time(job: ReplayJob, now: datetime) -> datetime:
     """The time from which a Rewind's timeouts count. Suspension and the wait for approvals reset it."""
-    waited_for_people = job.status.phase in (ReplayPhase.SUSPENDED, ReplayPhase.AWAITING_APPROVAL)
+    waited_for_people = job.status.phase in _WAITING_FOR_PEOPLE
     return (None if waited_for_people else job.status.start_time) or now.replace(microsecond=0)
+
+
+def explain_expired_request(job: ReplayJob, now: datetime) -> str | None:
+    """The reason to refuse a Rewind, or its undo, that an outage or the cluster's spec has delayed; or None."""
+    if job.spec.dry_run or job.status.phase in _WAITING_FOR_PEOPLE:
+        return None
+    wait = timedelta(seconds=job.spec.rewind.wait_for_inactive_seconds)
+    deadline = (job.status.start_time or job.created) + wait + REQUEST_LIMIT
+    if now <= deadline:
+        return None
+    return (
+        f"the request expired at {format_time(deadline)}, before Sluice could move the group's offsets. Check that "
+        "the group still needs to be moved"
+    )
 
 
 def report_busy_group(job: ReplayJob, members: str, until: datetime, now: datetime) -> ReplayReport:

@@ -381,6 +381,51 @@ async def test_it_goes_when_its_time_has_come(world: World) -> None:
     assert not world.exists(JOB)
 
 
+@pytest.mark.parametrize("dry_run", [False, True])
+async def test_a_refused_one_outlives_its_ttl_unless_it_is_a_dry_run(world: World, dry_run: bool) -> None:
+    world.rewind.apply(to={"snapshot": "unknown"}, ttlSecondsAfterFinished=60, dryRun=dry_run)
+    await world.job.reconcile_until("Refused")
+    assert ("despite ttlSecondsAfterFinished" in world.job.message()) != dry_run
+    world.now += timedelta(days=5)
+    await world.job.reconcile()
+    assert world.exists(JOB) != dry_run
+
+
+@pytest.mark.parametrize(("minutes", "phase"), [(25, "Completed"), (26, "Refused")])
+async def test_one_that_an_outage_has_delayed_expires_after_its_wait(world: World, minutes: int, phase: str) -> None:
+    world.rewind.join()
+    world.rewind.apply(wait=600)
+    await world.job.reconcile_until("Pending")
+    world.now += timedelta(minutes=minutes)
+    world.rewind.leave()
+    await world.job.reconcile_until(phase)
+    assert world.rewind.moves == (phase == "Completed")
+
+
+async def test_the_time_of_a_suspension_does_not_count_as_a_delay(world: World) -> None:
+    world.rewind.apply()
+    world.job.annotate(suspend="a")
+    await world.job.reconcile_until("Suspended")
+    world.now += timedelta(days=5)
+    world.job.annotate(resume="b")
+    await world.job.reconcile_until("Completed")
+    assert world.rewind.list_offsets() == [40] * 3
+
+
+async def test_an_undo_that_an_outage_has_delayed_expires_and_can_be_requested_again(world: World) -> None:
+    await world.rewind.complete(wait=600)
+    world.rewind.join()
+    world.job.annotate(undo="a")
+    await world.job.reconcile()
+    world.now += timedelta(days=5)
+    world.rewind.leave()
+    await world.job.reconcile(2)
+    assert "couldn't be undone: the request expired at 2026-11-24T00:25:00Z" in world.job.message()
+    assert world.rewind.list_offsets() == [40] * 3
+    world.job.annotate(undo="b")
+    await world.job.reconcile_until("Undone")
+
+
 async def test_deleted_it_leaves_at_once(world: World) -> None:
     world.rewind.apply()
     await world.job.reconcile()
