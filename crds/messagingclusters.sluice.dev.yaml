@@ -4603,8 +4603,8 @@ spec:
                           description: Whether the node has caught up with the other nodes since it was upgraded.
                         replicasBehind:
                           type: integer
-                          description: Number of the node's replicas that weren't in sync at `behindSince`. A falling number
-                            means that the node is making progress.
+                          description: Number of the node's replicas that weren't in sync at `behindSince`. The node is making
+                            progress if this number falls, or if its replicas lag by fewer records.
                           format: int64
                         wasReady:
                           type: boolean
@@ -4615,8 +4615,8 @@ spec:
                             doesn't cause a rollback.
                         waitedUntil:
                           type: string
-                          description: When the node last stopped waiting for something unrelated to the upgrade. The progress
-                            deadline is measured from this time.
+                          description: When the node last stopped waiting for something unrelated to the upgrade, or finished
+                            catching up. The progress deadline and the analysis are measured from this time.
                         excusedCrash:
                           type: string
                           description: When the node's container last exited for a reason unrelated to the upgrade.

@@ -36,6 +36,7 @@ class Reason(StrEnum):
     TOKEN_KEYS_MISSING = "TokenKeysMissing"  # noqa: S105 - a reason
     ROLLING = "Rolling"
     ROLL_BLOCKED = "RollBlocked"
+    NODE_CANNOT_RESTART = "NodeCannotRestart"
     UPGRADING = "Upgrading"
     UPGRADE_PAUSED = "UpgradePaused"
     UPGRADE_ROLLING_BACK = "UpgradeRollingBack"

@@ -142,8 +142,8 @@ class UpgradedNode(Model):
     )
     replicas_behind: int | None = Field(
         default=None,
-        description="Number of the node's replicas that weren't in sync at `behindSince`. A falling number means that "
-        "the node is making progress.",
+        description="Number of the node's replicas that weren't in sync at `behindSince`. The node is making progress "
+        "if this number falls, or if its replicas lag by fewer records.",
     )
     was_ready: bool | None = Field(
         default=None, description="True if the node has been ready since it was upgraded, and then became unready."
@@ -155,8 +155,8 @@ class UpgradedNode(Model):
     )
     waited_until: str | None = Field(
         default=None,
-        description="When the node last stopped waiting for something unrelated to the upgrade. The progress deadline "
-        "is measured from this time.",
+        description="When the node last stopped waiting for something unrelated to the upgrade, or finished catching "
+        "up. The progress deadline and the analysis are measured from this time.",
     )
     excused_crash: str | None = Field(
         default=None, description="When the node's container last exited for a reason unrelated to the upgrade."

@@ -22,13 +22,14 @@ _TLS_VOLUME: Final = "tls"
 
 @dataclass(frozen=True)
 class PreviousRevision:
-    """A node's revision before its upgrade at ``since``, and whether the node worked then."""
+    """A node's revision before its upgrade at ``since``, and whether the node worked and lagged then."""
 
     since: datetime
     design: str | None
     origin: str | None
     template: Body
     worked: bool = True
+    lagged: bool = False
 
 
 def design_of(stateful_set: Mapping[str, Any]) -> str | None:
@@ -51,12 +52,17 @@ def previous_revision(stateful_set: Mapping[str, Any]) -> PreviousRevision | Non
     try:
         read = json.loads(text)
         since = datetime.fromisoformat(read["since"])
-        return PreviousRevision(since, read["design"], read["origin"], dict(read["template"]), read.get("worked", True))
+        template = dict(read["template"])
+        return PreviousRevision(
+            since, read["design"], read["origin"], template, read.get("worked", True), read.get("lagged", False)
+        )
     except (ValueError, KeyError, TypeError):
         return None  # a damaged annotation allows no rollback, as for a new node
 
 
-def upgraded_revision(target: Body, present: Mapping[str, Any], since: datetime, *, worked: bool = True) -> Body:
+def upgraded_revision(
+    target: Body, present: Mapping[str, Any], since: datetime, *, worked: bool = True, lagged: bool = False
+) -> Body:
     """The ``target`` StatefulSet, annotated with the ``present`` pod template and its health, for a rollback.
 
     If the present template is itself of an unfinished upgrade, its previous one stays: only that one is proven.
@@ -69,6 +75,7 @@ def upgraded_revision(target: Body, present: Mapping[str, Any], since: datetime,
         "origin": proven.origin,
         "template": proven.template,
         "worked": worked,
+        "lagged": lagged,
     }
     return _add_annotations(
         target, {labels.PREVIOUS_ANNOTATION: json.dumps(kept, sort_keys=True, separators=(",", ":"))}

@@ -64,7 +64,9 @@ def _is_selected(machine, selector):
 
 def _takes_pods(machine):
     is_ready = any(one["type"] == "Ready" and one["status"] == "True" for one in machine["status"]["conditions"])
-    return is_ready and not machine.get("spec", {}).get("unschedulable")
+    spec = machine.get("spec", {})
+    is_tainted = any(one["effect"] == "NoSchedule" for one in spec.get("taints", ()))  # no pod here has tolerations
+    return is_ready and not spec.get("unschedulable") and not is_tainted
 
 
 def _list_volume_affinities(server, pod):

@@ -16,8 +16,16 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.observability.metrics import Labels
 from sluice.plan.cluster.disk_forecast import WINDOW, DiskSample, assess_disk, warn_of_full_disk
+from sluice.plan.cluster.upgrade.lag_trend import LagTrend
 from sluice.plan.cluster.volume_limits import find_grow_to
-from sluice.plan.replicas.follower_lag import LaggingReplica, find_lagging_replicas, largest_lags, logs_to_compare
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replicas.follower_lag import (
+    LaggingReplica,
+    find_lagging_replicas,
+    largest_lags,
+    logs_to_compare,
+    total_lags,
+)
 from sluice.plan.standby.started import is_being_filled
 
 _LOG = logging.getLogger(__name__)
@@ -33,6 +41,7 @@ class DiskMonitor:
         self._context = context
         self._at: dict[Key, datetime] = {}
         self._room: dict[Key, dict[int, deque[DiskSample]]] = {}
+        self._trends: dict[Key, LagTrend] = context.index.make_cluster_cache()
 
     async def measure(
         self, cluster: Cluster, snapshot: KafkaSnapshot, serving: Collection[int], *, is_moving: bool = False
@@ -56,7 +65,12 @@ class DiskMonitor:
         log_dirs = await snapshot.admin.describe_volumes()
         # A broker that has just failed to answer isn't waited for again.
         lagging = find_lagging_replicas((await snapshot.topics()).values(), {log_dir.broker for log_dir in log_dirs})
-        lags = await _measure_lags(cluster, snapshot, lagging)
+        ends = await _read_log_ends(cluster, snapshot, lagging)
+        lags: dict[Labels, float] = {
+            (cluster.namespace, cluster.name, str(broker), topic): float(lag)
+            for (broker, topic), lag in largest_lags(lagging, ends).items()
+        }
+        self._trends[cluster.key] = self._trends.get(cluster.key, LagTrend()).add(total_lags(lagging, ends), now)
         copying = serving if is_moving or is_being_filled(cluster) else {replica.broker for replica in lagging}
         self._at[cluster.key] = now
         size: dict[Labels, float] = {}
@@ -92,6 +106,10 @@ class DiskMonitor:
         """The remembered measurements of a cluster's disks by broker id, the oldest first."""
         return self._room.get(key, {})
 
+    def find_gaining(self, key: Key) -> frozenset[int]:
+        """Ids of a cluster's brokers whose lag is falling."""
+        return self._trends.get(key, LagTrend()).gaining
+
     def _remember(self, key: Key, broker: int, measured: DiskSample) -> Sequence[DiskSample]:
         known = self._room.setdefault(key, {}).setdefault(broker, deque())
         known.append(measured)
@@ -113,10 +131,10 @@ class DiskMonitor:
         self._room.pop(key, None)
 
 
-async def _measure_lags(
+async def _read_log_ends(
     cluster: Cluster, snapshot: KafkaSnapshot, lagging: Sequence[LaggingReplica]
-) -> Mapping[Labels, float]:
-    """The series of the lag metric: one for each broker and each topic that lags there."""
+) -> Mapping[int, Mapping[TopicPartition, int]]:
+    """The log end offsets of lagging replicas and of their leaders, by broker."""
     ends = {}
     # One broker at a time: when a zone comes back, all requests and answers together would be too large.
     for broker, partitions in logs_to_compare(lagging).items():
@@ -124,7 +142,4 @@ async def _measure_lags(
             ends[broker] = await snapshot.admin.log_end_offsets(broker, partitions)
         except KafkaUnreachableError as error:
             _LOG.info("%s: can't read the replication lag on broker %d: %s", cluster.key, broker, error.message)
-    return {
-        (cluster.namespace, cluster.name, str(broker), topic): float(lag)
-        for (broker, topic), lag in largest_lags(lagging, ends).items()
-    }
+    return ends

@@ -9,16 +9,20 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from datetime import datetime
 
+from sluice.engine.cluster.drained_machines import find_awaiting_eviction
 from sluice.engine.cluster.eviction_lock import block_evictions, read_budget, write_budget
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.cluster.pod_templates import find_missing_needs
 from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes, mark_idle_nodes
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import read_kafka_state
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
+from sluice.plan.cluster.drained_machines import order_by_turn
 from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, plan_budget, tighten_budget
 from sluice.plan.cluster.restart_gate import KafkaState, NodeState, all_in_sync
 from sluice.plan.kafka_types import QuorumDescription
@@ -27,16 +31,18 @@ _LOG = logging.getLogger(__name__)
 
 
 async def tighten_disruption_budget(objects: ClusterObjects, nodes: Sequence[NodeState]) -> None:
-    """Close the budget if a node has gone down. Call this before asking Kafka, which may take long or fail."""
+    """Close the budget if a node is down or pinned. Call this before asking Kafka, which may take long or fail."""
     await write_budget(objects, tighten_budget(read_budget(objects), nodes))
 
 
 async def restrict_evictions(
-    objects: ClusterObjects, nodes: Sequence[NodeState], kafka: KafkaState | None, *, busy: bool = False
+    objects: ClusterObjects, nodes: Sequence[NodeState], kafka: KafkaState | None, now: datetime, *, busy: bool = False
 ) -> EvictionBudget | None:
     """Refuse the evictions that aren't safe now. If more are safe than before, return them for `allow_evictions`."""
     before = read_budget(objects)
-    wanted = plan_budget(before, nodes, kafka, busy=busy)
+    has_pinned = any(node.is_pinned for node in nodes)
+    waiting = await find_awaiting_eviction(objects, nodes) if has_pinned and not busy else []
+    wanted = plan_budget(before, nodes, kafka, busy=busy, waiting=order_by_turn(waiting, now))
     is_looser = wanted.allows_more_than(before)
     await write_budget(objects, NO_EVICTIONS if is_looser else wanted)
     return wanted if is_looser else None
@@ -58,9 +64,10 @@ async def needs_restart_gate(objects: ClusterObjects, snapshot: KafkaSnapshot, q
 async def protect_existing_nodes(context: Context, objects: ClusterObjects) -> None:
     """Update the PodDisruptionBudget while a reconciliation fails: machines are drained all the same."""
     cluster, now = objects.cluster, context.clock()
-    view = add_leftover_nodes(objects, NodesView({}, []), now)
     if all(body["spec"].get("replicas") == 0 for body in objects.all("StatefulSet")):
         return
+    objects.absent = await find_missing_needs(objects.kube, cluster.namespace, objects.all("StatefulSet"))
+    view = add_leftover_nodes(objects, NodesView({}, []), now)
     await tighten_disruption_budget(objects, view.nodes)
     state = None
     try:
@@ -73,5 +80,5 @@ async def protect_existing_nodes(context: Context, objects: ClusterObjects) -> N
         )
     away = {node.id: node.away_since for node in cluster.status.nodes if node.away_since is not None}
     nodes = mark_idle_nodes(objects, view, state, away, now).nodes
-    if (looser := await restrict_evictions(objects, nodes, state)) is not None:
+    if (looser := await restrict_evictions(objects, nodes, state, now)) is not None:
         await allow_evictions(objects, looser)

@@ -19,7 +19,7 @@ from sluice.engine.cluster.disk_metrics import DiskMonitor
 from sluice.engine.cluster.dynamic_config import apply_dynamic_config
 from sluice.engine.cluster.failover.unclean_elections import run_unclean_elections
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
-from sluice.engine.cluster.objects import ClusterObjects, record_identity
+from sluice.engine.cluster.objects import ClusterObjects, record_identity, stopped_node_ids
 from sluice.engine.cluster.step_values import KafkaView, ObservedCluster
 from sluice.engine.cluster.upgrade.feature_levels import finalise_features
 from sluice.engine.cluster.upgrade.restarts import kafka_state
@@ -96,7 +96,7 @@ class RunningKafka:
                 view = replace(view, state=await kafka_state(snapshot, description, quorum))
             with objects.attempt():
                 storage = await self.disks.measure(cluster, snapshot, serving, is_moving=bool(config.rates))
-                view = replace(view, storage=storage)
+                view = replace(view, storage=storage, gaining=self.disks.find_gaining(cluster.key))
             with objects.attempt():
                 elections = await run_unclean_elections(self._context, cluster, admin, description)
                 view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])
@@ -135,7 +135,8 @@ class RunningKafka:
             if member.node.broker and member.node.health is NodeHealth.READY
         ]
         up_since = min((since for since in ready if since is not None), default=None)
-        away = broker_removal_and_transfers.away_since(cluster.status.nodes, observed.desired.staying, serving, now)
+        running = sorted(observed.desired.broker_ids - (stopped_node_ids(objects) & observed.desired.leaving))
+        away = broker_removal_and_transfers.away_since(cluster.status.nodes, running, serving, now)
         # A broker that recovers its logs is coming back with its data. A replacement that has begun goes on.
         coming = {
             node.id
@@ -143,4 +144,5 @@ class RunningKafka:
             if node.transfer is not Transfer.REPLACED
             if node.name in objects.recoveries and objects.recoveries[node.name].is_worth_waiting_for(now)
         }
-        return away, broker_removal_and_transfers.find_gone_brokers(away, up_since, patience, now) - coming
+        gone = broker_removal_and_transfers.find_gone_brokers(away, up_since, patience, now)
+        return away, gone - coming - observed.desired.leaving

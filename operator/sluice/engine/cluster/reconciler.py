@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from datetime import datetime
 from functools import partial
 
 from sluice.api.objects import Cluster, Key
@@ -17,6 +18,7 @@ from sluice.engine.cluster.disruption_budget import (
     restrict_evictions,
     tighten_disruption_budget,
 )
+from sluice.engine.cluster.drained_machines import PausesForDrains
 from sluice.engine.cluster.eviction_lock import read_budget
 from sluice.engine.cluster.external import SLOWED_USERS_SECONDS, KafkaSurveyor, SlowedUsers, report_external
 from sluice.engine.cluster.failover.lost_kubernetes_nodes import recover_lost_nodes
@@ -110,6 +112,7 @@ class ClusterReconciler:
         self._data = ClusterData(context)
         self._kafka = RunningKafka(context, probing)
         self._watches = UpgradeWatches(context, read)
+        self._pauses = PausesForDrains(context)
         self._recoveries = RecoveryWatches(context.clock, read_recovery)
         self._strays = StrayFolderCleaner(context)
         self._reassignments = ReplicaMover(context, uncordon_stopped)
@@ -225,9 +228,9 @@ class ClusterReconciler:
         view = mark_idle_nodes(objects, observed.view, kafka.state, kafka.away, context.clock())
         observed = replace(observed, view=view)
 
-        decide = partial(decide_upgrade_step, context, self._watches, self._probing, cluster)
+        decide = partial(self._decide_restart, cluster, objects)
         decided = await restart_next_node(context, objects, observed, kafka, decide)
-        async with _update_budget(objects, observed, kafka, decided):
+        async with _update_budget(objects, observed, kafka, decided, context.clock()):
             lost = await objects.attempt_step(recover_lost_nodes(context, cluster, objects, observed, kafka), [])
             strays = await self._clean_strays(cluster, objects, observed, kafka, decided)
             kafka = replace(kafka, clearing=strays.clearing)
@@ -308,6 +311,12 @@ class ClusterReconciler:
         await conditions.write_fields(self._context, cluster, {"nodes": [node.manifest() for node in nodes]})
         return replace(cluster, status=cluster.status.model_copy(update={"nodes": nodes}))
 
+    async def _decide_restart(
+        self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView
+    ) -> NodeDecision:
+        decided = await decide_upgrade_step(self._context, self._watches, self._probing, cluster, observed, kafka)
+        return await self._pauses.delay_restart(objects, kafka, decided)
+
     async def _clean_strays(
         self,
         cluster: Cluster,
@@ -380,7 +389,7 @@ class ClusterReconciler:
 
 @asynccontextmanager
 async def _update_budget(
-    objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision
+    objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision, now: datetime
 ) -> AsyncIterator[None]:
     """Refuse the evictions that aren't safe before the block, and allow those that have become safe after it.
 
@@ -391,7 +400,7 @@ async def _update_budget(
     if not decided.restarts:
         with objects.attempt():
             busy = decided.delays_evictions(kafka)
-            looser = await restrict_evictions(objects, observed.view.nodes, kafka.state, busy=busy)
+            looser = await restrict_evictions(objects, observed.view.nodes, kafka.state, now, busy=busy)
     yield
     if looser is not None and stopped_node_ids(objects) == stopped:
         with objects.attempt():

@@ -8,19 +8,25 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import why_stale
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body
+from sluice.plan.cluster.kafka_container_status import serving_since
 from sluice.plan.cluster.pod_health import pod_health, unready_since
-from sluice.plan.cluster.restart_gate import KafkaState, NodeState, find_unused_nodes
+from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, find_unused_nodes
 
 _RETURN_TIME: Final = timedelta(minutes=5)
 """Time in which a node that has no logs to recover is expected back, even if it needs a new machine."""
+_HUNG: Final = (
+    "its pod is ready, but Kafka has fenced it for more than five minutes. Check its log, its disk and its Kubernetes "
+    "node, and then restart it or drain that Kubernetes node"
+)
 
 
 def add_leftover_nodes(objects: ClusterObjects, view: NodesView, now: datetime) -> NodesView:
-    """Add the nodes that exist beside the view's members, and note of every node whether it is stopping or overdue."""
+    """Add the nodes that exist beside the view's members, and note which nodes are stopping, overdue or hung."""
     known = {member.node.id for member in view.members}
     leftover = [
         _observe_leftover(objects, body, now)
@@ -41,6 +47,7 @@ def mark_idle_nodes(
 
     ``away``: since when brokers haven't served. Unlike a pod's times, it isn't reset when the pod is created again.
     """
+    view = _confirm_hung(view, kafka)
     absent = {broker for broker, since in away.items() if now - datetime.fromisoformat(since) >= _RETURN_TIME}
     absent |= {node.id for node in view.nodes if node.overdue or _is_scaled_down(objects, node.name)}
     absent -= {node.id for node in view.nodes if node.recovering}
@@ -54,6 +61,20 @@ def mark_idle_nodes(
         ],
         leftover=[replace(node, idle=node.id in idle) for node in view.leftover],
     )
+
+
+def _confirm_hung(view: NodesView, kafka: KafkaState | None) -> NodesView:
+    """Keep the mark of a hung broker, which comes from the status, only if Kafka still fences the broker."""
+
+    def confirm(node: NodeState) -> NodeState:
+        if not node.hung:
+            return node
+        if kafka is None or node.id in kafka.brokers:
+            return replace(node, hung=False)
+        return replace(node, trouble=node.trouble or _HUNG)
+
+    members = [replace(member, node=confirm(member.node)) for member in view.members]
+    return replace(view, members=members, leftover=[confirm(node) for node in view.leftover])
 
 
 def _as_idle(objects: ClusterObjects, node: NodeState, view: NodesView) -> NodeState:
@@ -85,8 +106,9 @@ def _observe_leftover(objects: ClusterObjects, stateful_set: Body, now: datetime
 
 def _add_pod_facts(objects: ClusterObjects, node: NodeState, now: datetime) -> NodeState:
     pod = objects.get("Pod", names.pod(node.name))
+    node = replace(node, present_lacks=explain_missing_needs(objects.get("StatefulSet", node.name), objects.absent))
     if pod is None or _is_scaled_down(objects, node.name):
-        # Only brokers of the spec have a time in the status, so a refused pod of a leaving node counts at once.
+        # A controller has no time in the status, so a refused pod of a leaving node counts at once.
         # So does a node that Sluice can't create.
         is_unawaited = node.leaving or objects.get("StatefulSet", node.name) is None
         return replace(node, stopping=True, overdue=is_unawaited and node.name in objects.delays)
@@ -97,7 +119,17 @@ def _add_pod_facts(objects: ClusterObjects, node: NodeState, now: datetime) -> N
         node,
         stopping="deletionTimestamp" in pod["metadata"] or (pod.get("status") or {}).get("phase") == "Pending",
         overdue=since is not None and now - since >= _RETURN_TIME and not may_recover,
+        hung=_is_hung(objects, node, pod, now),
     )
+
+
+def _is_hung(objects: ClusterObjects, node: NodeState, pod: Body, now: datetime) -> bool:
+    """Whether a broker has been away for minutes, according to the status, while its pod was ready."""
+    away = next((known.away_since for known in objects.cluster.status.nodes if known.id == node.id), None)
+    ready = serving_since(pod)
+    if away is None or ready is None or node.health is not NodeHealth.READY:
+        return False
+    return now - max(ready, datetime.fromisoformat(away)) >= _RETURN_TIME
 
 
 def _is_scaled_down(objects: ClusterObjects, name: str) -> bool:

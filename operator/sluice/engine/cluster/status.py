@@ -17,6 +17,7 @@ from sluice.api.placement import Transfer
 from sluice.api.reasons import Reason
 from sluice.api.rebalance_request import RebalanceAdviceStatus
 from sluice.api.upgrade import RETRY_ANNOTATION, UpgradePhase
+from sluice.engine.cluster.pinned_nodes import report_pinned_nodes
 from sluice.engine.cluster.step_values import (
     KafkaView,
     NodeDecision,
@@ -162,6 +163,7 @@ class ClusterReport:
             *self.kafka.problems,
             *self.lost,
             *self.replicas.problems,
+            *report_pinned_nodes(self.decided),
         ]
         if self.kafka.votes is not None and self.kafka.votes.waits:
             problems.append(Problem(Reason.WAITING_FOR_NODES, self.kafka.votes.waits, waiting=True))

@@ -271,6 +271,7 @@ class KafkaView:
         cordons: brokers on which Kafka places no new partitions.
         warnings: sentences for the Ready condition.
         storage: brokers' disks for the status; None: as before.
+        gaining: brokers whose replication lag is falling.
         clearing: as `StrayFoldersView.clearing`.
         elections: unclean elections; None: as before.
         features: feature levels that can be raised; None: as before.
@@ -294,6 +295,7 @@ class KafkaView:
     cordons: ObservedCordons = field(default_factory=ObservedCordons)
     warnings: Sequence[str] = ()
     storage: Sequence[BrokerStorage] | None = None
+    gaining: frozenset[int] = frozenset()
     clearing: frozenset[int] = frozenset()
     elections: UncleanElectionsView | None = None
     features: Sequence[FeatureChange] | None = None
@@ -360,7 +362,7 @@ class NodeDecision:
 
         They also wait while no broker is ready, since Kafka isn't asked about the other nodes then.
         """
-        awaited = kafka.fenced - {node.id for node in self.view.nodes if node.idle}
+        awaited = kafka.fenced - {node.id for node in self.view.nodes if node.idle or node.hung}
         asked = kafka.description is not None or bool(kafka.unreachable)
         return isinstance(self.step, RecordUpgrade) or bool(self.cold or awaited) or not asked
 

@@ -2,6 +2,9 @@
 
 Kubernetes chooses the pod, so the PodDisruptionBudget is open only while the restart gate would let any one node go
 down. A node that may go down while the others may not is left out of the budget.
+
+A budget can't protect one node more than the others. So it is closed beside a *pinned* node, which wouldn't come back
+with its data, and the nodes on drained machines are left out one at a time.
 """
 
 from __future__ import annotations
@@ -43,17 +46,25 @@ NO_EVICTIONS: Final = EvictionBudget()
 
 def tighten_budget(before: EvictionBudget, nodes: Sequence[NodeState]) -> EvictionBudget:
     """The part of a budget that still holds, judging by the pods alone. Only Kafka's state can allow more."""
-    unready = {node.id for node in nodes if node.health is not NodeHealth.READY}
-    still_down = frozenset(node.id for node in nodes if node.id in unready & before.unprotected and not node.recovering)
-    # A closed budget may leave out one ready node, because it lags. Any other has come back, and may be needed again.
-    ready = before.unprotected & {node.id for node in nodes} - unready
-    if nodes and unready == still_down and len(ready) <= (0 if before.is_open else 1):
+    unready = _ids(node for node in nodes if not node.is_working)
+    left_out = [node for node in nodes if node.id in before.unprotected]
+    still_down = _ids(node for node in left_out if not (node.is_working or node.recovering or _would_lose_data(node)))
+    # A closed budget may leave out one ready node, for its lag or drain. Any other has come back, and may be needed.
+    ready = _ids(node for node in left_out if node.is_working and not node.is_pinned)
+    has_pinned = any(node.is_working and node.is_pinned for node in nodes)
+    is_safe = not (ready or has_pinned) if before.is_open else len(ready) <= 1
+    if nodes and unready == still_down and is_safe:
         return EvictionBudget(before.is_open, still_down | ready)
     return EvictionBudget(unprotected=still_down)
 
 
 def plan_budget(
-    before: EvictionBudget, nodes: Sequence[NodeState], kafka: KafkaState | None, *, busy: bool = False
+    before: EvictionBudget,
+    nodes: Sequence[NodeState],
+    kafka: KafkaState | None,
+    *,
+    busy: bool = False,
+    waiting: Sequence[NodeState] = (),
 ) -> EvictionBudget:
     """The evictions that are safe now.
 
@@ -61,18 +72,19 @@ def plan_budget(
         nodes: every node whose pod the budget can select, also those of pools that the spec no longer has.
         kafka: brokers, quorum and partitions; None if Kafka doesn't answer, or has every replica in sync as before.
         busy: a node has just come back, or is about to go down.
+        waiting: the nodes that a drain may be waiting for, in the order of their turns.
     """
-    broken = [node for node in nodes if _is_broken(node)]
+    broken = [node for node in nodes if _is_broken(node) and not _would_lose_data(node)]
     if kafka is None:
         kept = NO_EVICTIONS if busy else tighten_budget(before, nodes)
-        waited_for = any(node.health is not NodeHealth.READY for node in nodes) and not kept.is_open
+        waited_for = any(not node.is_working for node in nodes) and not kept.is_open
         spare_nodes = (node for node in broken if not _may_await_quorum(node, nodes))
         return EvictionBudget(unprotected=_ids(spare_nodes)) if waited_for else kept
     # Kubernetes would count an unready pod against an open budget, so an idle node has to be left out as well.
-    idle = [node for node in nodes if node.idle and node.health is not NodeHealth.READY]
+    idle = [node for node in nodes if node.idle and not node.is_working]
     unused = _ids([*idle, *(node for node in broken if not kafka.counts_on(node.id))])
     needed = [node for node in nodes if not node.idle]
-    unready = [node for node in needed if node.health is not NodeHealth.READY]
+    unready = [node for node in needed if not node.is_working]
     if busy or not needed:
         return EvictionBudget(unprotected=unused)
     # Whole partitions can spare any one replica, and nearly all are whole.
@@ -84,15 +96,22 @@ def plan_budget(
         candidates = unready if len(unready) == 1 and unready[0] in broken else []
     else:
         candidates = list(find_lagging_nodes(needed, kafka))
+        if any(node.is_pinned for node in needed):
+            candidates += waiting
     spare = next((node for node in candidates if not list_stop_objections(node, nodes, kafka)), None)
     return EvictionBudget(unprotected=unused if spare is None else unused | {spare.id})
 
 
 def _is_broken(node: NodeState) -> bool:
-    """Whether a node is unready, and an eviction would interrupt neither its start nor the recovery of its logs."""
-    if node.health is NodeHealth.READY or node.recovering:
+    """Whether a node doesn't work, and an eviction would interrupt neither its start nor the recovery of its logs."""
+    if node.is_working or node.recovering:
         return False
-    return node.health is NodeHealth.STUCK or node.overdue
+    return node.health is NodeHealth.STUCK or node.overdue or node.hung
+
+
+def _would_lose_data(node: NodeState) -> bool:
+    """Whether an eviction would delete a volume that may still have replicas."""
+    return node.volume_deleting and not node.idle
 
 
 def _may_await_quorum(node: NodeState, nodes: Sequence[NodeState]) -> bool:

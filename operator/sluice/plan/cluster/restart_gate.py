@@ -80,7 +80,9 @@ class NodeState:
     volume_deleting: bool = False
     """Its PersistentVolumeClaim is being deleted, and disappears as soon as the pod does."""
     lacks: str = ""
-    """The reason why a new pod couldn't start, if its template refers to an object that is missing."""
+    """The reason why the pod of its restart couldn't start, if that template refers to an object that is missing."""
+    present_lacks: str = ""
+    """The same for the template that its StatefulSet has now, from which the pod after an eviction is made."""
     certificate_expired: bool = False
     """The node runs with an expired certificate, so no TLS connection to or from it succeeds."""
     pod_blocked: bool = False
@@ -95,6 +97,28 @@ class NodeState:
     """It has been down for minutes, and Kafka doesn't depend on it (`find_unused_nodes`), so nothing waits for it."""
     restarting: bool = False
     """Sluice has restarted it while it worked, and it hasn't been ready since."""
+    hung: bool = False
+    """Its pod is ready, but Kafka has fenced the broker for minutes. The probes only open a connection."""
+
+    @property
+    def is_working(self) -> bool:
+        """Whether the node's pod is ready, and its broker doesn't hang."""
+        return self.health is NodeHealth.READY and not self.hung
+
+    @property
+    def why_not_restart(self) -> str:
+        """The reason why the node can't be restarted, whatever the state of Kafka is; empty if there is none."""
+        if self.volume_deleting:
+            return (
+                f"the PersistentVolumeClaim of {self.name} is being deleted, so a restart would lose its data. Copy "
+                "any data that you need, or delete the pod if other replicas have all of the data"
+            )
+        return f"{self.name} wouldn't start again: {self.lacks}" if self.lacks else ""
+
+    @property
+    def is_pinned(self) -> bool:
+        """Whether the node wouldn't come back from an eviction with its data."""
+        return self.volume_deleting or bool(self.present_lacks)
 
     @property
     def is_broken(self) -> bool:
@@ -321,8 +345,8 @@ def _needs_no_check(node: NodeState, nodes: Sequence[NodeState]) -> bool:
 
 
 def list_stop_objections(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState) -> Sequence[str]:
-    """The reasons why a working node may not go down now; empty if it may."""
-    return _may_stop(node, nodes, kafka, down=False).against
+    """The reasons why a working node may not be evicted now; empty if it may."""
+    return _may_stop(replace(node, lacks=node.present_lacks), nodes, kafka, down=False).against
 
 
 def find_unused_nodes(absent: Collection[int], kafka: KafkaState) -> frozenset[int]:
@@ -400,13 +424,8 @@ def _next_group(stale: Iterable[NodeState], kafka: KafkaState) -> list[NodeState
 
 def _may_stop(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState | None, *, down: bool) -> _Verdict:
     """Check whether a node may go down. ``down``: Kubernetes sees it as broken, though Kafka may still use it."""
-    if node.volume_deleting:
-        why = f"the PersistentVolumeClaim of {node.name} is being deleted, so a restart would lose its data"
-        return _Verdict(
-            [f"{why}. Copy any data that you need, or delete the pod if other replicas have all of the data"]
-        )
-    if node.lacks:
-        return _Verdict([f"{node.name} wouldn't start again: {node.lacks}"])
+    if node.why_not_restart:
+        return _Verdict([node.why_not_restart])
     if kafka is None or node.pod_blocked:
         return _Verdict(())
     # For a few seconds, Kafka still lists a stopped node as in sync. The checks below would count on that node.
@@ -423,7 +442,7 @@ def _may_stop(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState | N
         notes += verdict.notes
     if not down:
         missing = [other for other in nodes if other.broker and not other.idle and other.id not in kafka.brokers]
-        if missing and node not in missing:
+        if missing and all(other.id != node.id for other in missing):
             against.append(f"{_names(missing)} not registered with the controllers yet")
     return _Verdict(against, notes)
 

@@ -62,3 +62,14 @@ def largest_lags(
     return {
         (broker, topic): lag for broker, lags in largest.items() for topic, lag in lags.most_common(TOPICS_PER_BROKER)
     }
+
+
+def total_lags(lagging: Iterable[LaggingReplica], ends: Mapping[int, Mapping[TopicPartition, int]]) -> dict[int, int]:
+    """The sum of the known lags of each broker's replicas. ``ends``: as for `largest_lags`."""
+    totals: Counter[int] = Counter()
+    for partition, broker, leader in lagging:
+        own = ends.get(broker, {}).get(partition)
+        leaders = ends.get(leader, {}).get(partition)
+        if own is not None and leaders is not None:
+            totals[broker] += max(0, leaders - own)
+    return dict(totals)

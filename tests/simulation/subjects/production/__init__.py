@@ -11,6 +11,8 @@
 ``shortcuts.py``   caches that make a reconciliation cheaper
 ``changes.py``     acts in Git; checks of restarts, rollbacks and settings
 ``outages.py``     drains and faults; checks that partitions and the quorum stay available
+``evictions.py``   hung brokers, and nodes that wouldn't come back; checks of what the budget allows for them
+``catching_up.py`` brokers that catch up for hours, during an upgrade
 ``episodes.py``    acts of both kinds that come together
 ``drains.py``      brokers that are drained and undrained; checks of their replicas and cordons
 ``balancing.py``   traffic, and rebalances by it; checks of previews, exclusions and the result
@@ -29,11 +31,13 @@ The theme also runs on the package of release 0.3.0, so it uses what came later 
 
 from tests.simulation.subjects.production.balancing import Balancing
 from tests.simulation.subjects.production.busy_moves import BusyMoves
+from tests.simulation.subjects.production.catching_up import CatchingUp
 from tests.simulation.subjects.production.changes import Changes
 from tests.simulation.subjects.production.cluster import ProductionCluster
 from tests.simulation.subjects.production.copying import Copying
 from tests.simulation.subjects.production.drains import BrokerDrains
 from tests.simulation.subjects.production.episodes import Episodes
+from tests.simulation.subjects.production.evictions import Evictions
 from tests.simulation.subjects.production.listeners import Listeners
 from tests.simulation.subjects.production.log_levels import LogLevels
 from tests.simulation.subjects.production.outages import Outages
@@ -46,6 +50,8 @@ PRODUCTION = (
     ProductionCluster,
     Changes,
     Outages,
+    Evictions,
+    CatchingUp,
     Episodes,
     Volumes,
     BrokerDrains,

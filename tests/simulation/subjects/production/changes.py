@@ -74,6 +74,12 @@ class Changes(Subject):
         self._apply(restarts=[group for group in layout.groups if "broker" in group.roles])
         self._await_restarts(restarted)
 
+    def set_template(self, template):
+        """Set the pod template of the pools that have none, and wait for the rolling restart."""
+        self._cluster.fields["template"] = template
+        self._apply(restarts=self._cluster.layout.groups)
+        self._await_restarts(len(self._cluster.list_nodes()))
+
     # Changes that restart nothing
 
     @action(2, key=("num.replica.fetchers", *_DEFAULTS), factor=(2, 2, 2, 8, None))

@@ -1,11 +1,16 @@
 """Acts that come together in production, and that chance alone would rarely put into the same minutes."""
 
 from tests.simulation.subject import Subject, action
-from tests.simulation.subjects.production.outages import PATIENCE, list_brokers
+from tests.simulation.subjects.production.outages import EITHER, PATIENCE, list_brokers
+from tests.simulation.subjects.production.pod_status import State
 
 
 def _has_brokers_alone(episodes, **_):
     return episodes.simulation.cluster.layout.brokers.replicas > 1
+
+
+def _is_recovering(simulation):
+    return any(one.state is State.RECOVERING for one in simulation.cluster.nodes.processes.values())
 
 
 class Episodes(Subject):
@@ -32,6 +37,20 @@ class Episodes(Subject):
         simulation.changes.change_pods(group=self._find_group(node), restarted=1, then=0)
         simulation.outages.drain(node=node, machines=3, patience=patience, then=0)
         simulation.cluster.wait(time="30s", then=0)
+
+    @action(0.8, patience=PATIENCE, is_tainted=EITHER)
+    def drain_during_slow_roll(self, patience, is_tainted):
+        """Each broker is away for 25 minutes, and the drain comes to one that has had its restart."""
+        simulation = self.simulation
+        brokers = simulation.cluster.list_brokers()
+        for node in brokers[1:4]:
+            simulation.outages.make_next_stop_unclean(node=node, recovery="25m", then=0)
+        simulation.changes.change_static_setting(restarted=0, then=0)
+        simulation.cluster.pass_time(900, until=lambda: _is_recovering(simulation))
+        if restarted := [node for node in simulation.changes.list_restarted() if simulation.cluster.is_serving(node)]:
+            drain = {"machines": 1, "patience": patience, "gives_up": True, "is_tainted": is_tainted}
+            simulation.outages.drain(node=restarted[0], **drain, then=0)
+            simulation.cluster.wait(time="2h", then=0)
 
     @action(0.6, patience=PATIENCE, when=_has_brokers_alone)
     def drain_replaced_pool(self, patience):

@@ -45,6 +45,14 @@ class Machines:
     def cordon(self, name, *, unschedulable=True):
         self._merge(name, {"spec": {"unschedulable": unschedulable or None}})
 
+    def taint(self, name):
+        """As Karpenter does before it drains a machine, which it doesn't cordon."""
+        self._merge(name, {"spec": {"taints": [{"key": "karpenter.sh/disrupted", "effect": "NoSchedule"}]}})
+
+    def release(self, name):
+        """Remove the cordon and the taint."""
+        self._merge(name, {"spec": {"unschedulable": None, "taints": None}})
+
     def exists(self, name):
         return self._server.peek("Node", None, name) is not None
 

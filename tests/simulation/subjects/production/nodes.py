@@ -131,6 +131,19 @@ class ProductionNodes:
         self._end(process, pod_status.describe_full_disk(broker.disk_bytes))
         self._run(process)
 
+    def hang(self, node):
+        """The broker sends no more heartbeats, so Kafka fences it. Its pod stays ready, and its controller votes."""
+        process = self.processes[node]
+        if process.timer:
+            process.timer.cancel()
+            process.timer = None
+        self._kafka.stop_broker(node)
+        self._enter(process, State.HUNG, is_reported=False)
+
+    def wake(self, process):
+        if self.processes.get(process.id) is process and process.state is State.HUNG:
+            self._serve(process)
+
     def let_catch_up(self, node):
         self.lagging.discard(node)
         self._catch_up(node)

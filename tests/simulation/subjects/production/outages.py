@@ -1,7 +1,8 @@
 """Drains and faults; and the checks that partitions and the quorum stay available, and that drains can go on."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import Any
 
 from tests.simulation import processes
 from tests.simulation.kubernetes.evictions import evict, may_evict
@@ -12,9 +13,14 @@ from tests.simulation.subjects.production.pod_status import State
 
 PATIENCE = range(0, 40, 2)
 """A reconciliation makes about thirty requests."""
+EITHER = (False, True)
 _RECOVERIES = ("5m", "25m", "25m", "110m", "4h")
 _GRACE_SECONDS = 420
 """The manual's five minutes after which an absent node without replicas blocks nothing, and two reconciliations."""
+_DRAIN_SECONDS = 3600
+"""GKE respects a budget for so long, and then deletes the pod."""
+_RETRY_SECONDS = 10
+"""Karpenter and the cluster autoscaler repeat a refused eviction after so long at most, and kubectl sooner."""
 
 
 def list_brokers(outages):
@@ -39,6 +45,11 @@ class _Drain:
     version: int = 0
     allowed: Sequence = ()
     """The processes that may be evicted, as of this resource version."""
+    deadline: Any = None
+    """The timer of a drain that gives up. Such a drain also repeats its evictions by the clock."""
+    refused_at: float = 0
+    passed_over: list = field(default_factory=list)
+    """The pods that a rolling restart has stopped since the drain's last eviction, when the drain could have gone."""
 
 
 class Outages(Subject):
@@ -55,25 +66,43 @@ class Outages(Subject):
         """By node: the number of the latest reconciliation that had begun when the node failed, or was evicted."""
         self._evicted = set()
         self._blocked_since = None
+        self.list_pinned = list
+        """Lists the nodes that wouldn't come back from an eviction with their data."""
 
     def prepare(self):
         cluster = self._cluster
         cluster.before_request.append(self._continue_drain)
         cluster.after_reconciliation.append(self._check_drains)
-        cluster.nodes.on_stop.append(self._check_stop)
+        cluster.nodes.on_stop += [self._check_stop, self._note_restart]
 
     # Drains
 
-    @action(2, node=_list_nodes, machines=(1, 2, 3, 4), patience=PATIENCE)
-    def drain(self, node, machines, patience):
-        """Drain the machines of a node and of the following ones at once, as an upgrade of a node group does."""
+    @action(2, node=_list_nodes, machines=(1, 2, 3, 4), patience=PATIENCE, gives_up=EITHER, is_tainted=EITHER)
+    def drain(self, node, machines, patience, gives_up=False, is_tainted=False):
+        """Drain the machines of a node and of the following ones at once, as an upgrade of a node group does.
+
+        ``gives_up``: it deletes the remaining pods after an hour. ``is_tainted``: a taint takes the cordon's place.
+        """
         self._end_drain()
         ids = self._cluster.list_nodes()
         chosen = [*(one for one in ids if one >= node), *(one for one in ids if one < node)][:machines]
         self._drain = _Drain(list(dict.fromkeys(self._nodes.processes[one].machine for one in chosen)), patience)
         for machine in self._drain.machines:
-            self._nodes.machines.cordon(machine)
+            (self._nodes.machines.taint if is_tainted else self._nodes.machines.cordon)(machine)
+        if gives_up:
+            self._drain.deadline = self._cluster.later(_DRAIN_SECONDS, self._give_up_drain)
+            self._drain.refused_at = self.simulation.now
         self._continue_drain()
+
+    @action(0.4, node=_list_nodes, time=("20m", "6h"))
+    def cordon_without_draining(self, node, time):
+        def release():
+            if machine not in self._list_draining():
+                self._nodes.machines.release(machine)
+
+        machine = self._nodes.processes[node].machine
+        self._nodes.machines.cordon(machine)
+        self.end_after(time, release)
 
     def _continue_drain(self):
         if (drain := self._drain) is None:
@@ -81,23 +110,47 @@ class Outages(Subject):
         server, running = self.simulation.kubernetes, list(self._nodes.processes.values())
         for machine in [one for one in drain.machines if all(process.machine != one for process in running)]:
             drain.machines.remove(machine)
-            self._nodes.machines.cordon(machine, unschedulable=False)
+            self._nodes.machines.release(machine)
         left = [one for one in running if one.machine in drain.machines and not one.is_stopping]
         if drain.version != server.version:
             drain.version = server.version
             drain.allowed = [one for one in left if may_evict(server, CLUSTER.namespace, one.name)]
         drain.waited = drain.waited + 1 if drain.allowed else 0
-        if drain.waited > drain.patience:
+        if not drain.allowed:
+            drain.refused_at = self.simulation.now
+        is_retried = drain.deadline is not None and self.simulation.now - drain.refused_at >= _RETRY_SECONDS
+        if drain.waited > drain.patience or is_retried:
             self.is_evicting, drain.waited = True, 0
+            drain.passed_over.clear()
             for process in drain.allowed:
                 evict(server, CLUSTER.namespace, process.name)
             self.is_evicting = False
         if not drain.machines:
-            self._drain = None
+            self._end_drain()
+
+    def _give_up_drain(self):
+        waiting = self._list_awaiting_eviction()
+        # The first restart may have been decided before the drain began.
+        if waiting and len(restarted := self._drain.passed_over) > 1:
+            details = f"a drain deletes {waiting[0].name} after an hour, in which Sluice has restarted {restarted}"
+            self._cluster.report("a rolling restart lets a waiting drain go first", details)
+        for process in waiting:
+            self.note_failure(process.id)
+            self.simulation.kubernetes.delete("Pod", CLUSTER.namespace, process.name, gracefully=True)
+        self._drain.deadline = None
+
+    def _list_draining(self):
+        return self._drain.machines if self._drain else []
+
+    def _list_awaiting_eviction(self):
+        machines = self._list_draining()
+        return [one for one in self._nodes.processes.values() if one.machine in machines and not one.is_stopping]
 
     def _end_drain(self):
-        for machine in self._drain.machines if self._drain else ():
-            self._nodes.machines.cordon(machine, unschedulable=False)
+        for machine in self._list_draining():
+            self._nodes.machines.release(machine)
+        if self._drain and self._drain.deadline:
+            self._drain.deadline.cancel()
         self._drain = None
 
     # Faults
@@ -122,7 +175,7 @@ class Outages(Subject):
 
         self._nodes.without_machine.add(node)
         self._lose([self._nodes.processes[node].machine], "1m", is_deleted=True)
-        self._end_after(time, find_room)
+        self.end_after(time, find_room)
 
     @action(1, node=list_brokers, recovery=_RECOVERIES, when=_is_serving)
     def reboot_machine(self, node, recovery):
@@ -140,7 +193,7 @@ class Outages(Subject):
             self._failed_in[node] = self._cluster.begun
             self._nodes.lagging.add(node)
             self.simulation.kafka.fall_behind(node, missing_bytes=2**20)
-            self._end_after(time, lambda: self._nodes.let_catch_up(node))
+            self.end_after(time, lambda: self._nodes.let_catch_up(node))
 
     @action(0.6, node=list_brokers, time=("10m", "2h"), when=_is_serving)
     def fill_disk(self, node, time):
@@ -148,7 +201,7 @@ class Outages(Subject):
         claim = find_claim_name(self._nodes.processes[node].pod)
         self._failed_in[node] = self._cluster.begun
         self._nodes.fill_disk(node)
-        self._end_after(time, lambda: self._grow(claim))
+        self.end_after(time, lambda: self._grow(claim))
 
     @action(0.4, node=list_brokers, when=_is_serving)
     def grow_volume(self, node):
@@ -171,9 +224,15 @@ class Outages(Subject):
                 self._failed_in[process.id] = self._cluster.begun
         for machine in machines:
             self._nodes.lose_machine(machine, is_deleted=is_deleted)
-        self._end_after(time, restore)
+        self.end_after(time, restore)
 
-    def _end_after(self, time, end):
+    def note_failure(self, node):
+        """Sluice isn't expected to know of this node's failure before it has reconciled."""
+        self._failed_in[node] = self._cluster.begun
+
+    def end_after(self, time, end):
+        """Call ``end`` after that time, or when the history ends."""
+
         def call():
             del self._ends[end]
             end()
@@ -217,6 +276,23 @@ class Outages(Subject):
         else:
             self._failed_in.pop(process.id, None)
 
+    def _note_restart(self, process):
+        """Note that Sluice stops a working node at a moment at which the drain could have evicted one instead."""
+        if self._drain is None or self._drain.deadline is None or self.is_evicting or not processes.CURRENT.get():
+            return
+        pod = self.simulation.kubernetes.peek("Pod", CLUSTER.namespace, process.name)
+        is_restart = pod is None or "deletionTimestamp" in pod["metadata"]
+        is_requested = self.simulation.get_status(CLUSTER).get("restart", {}).get("state") == "Waiting"
+        waiting = {one.id for one in self._list_awaiting_eviction()}.difference(self.list_pinned())
+        is_healthy = self._is_in_sync() and all(map(self._cluster.is_serving, self._nodes.processes))
+        if is_restart and not is_requested and waiting and is_healthy:
+            self._drain.passed_over.append(process.name)
+
+    def _is_in_sync(self):
+        kafka = self.simulation.kafka
+        is_whole = all(len(one.isr) == len(one.replicas) for one in kafka.list_partitions())
+        return is_whole and len(kafka.list_running_voters()) == len(kafka.voters)
+
     def _list_protected(self, node):
         """The partitions of a broker that have to stay writable when it stops."""
         return self.simulation.kafka.list_partitions(node)
@@ -244,18 +320,22 @@ class Outages(Subject):
         }
 
     def _list_unevictable(self):
-        serving = (one.name for one in self._nodes.processes.values() if self._cluster.is_serving(one.id))
-        return [name for name in serving if not may_evict(self.simulation.kubernetes, CLUSTER.namespace, name)]
+        """The pods whose eviction is refused. Beside a pinned node, those on drained machines only take turns."""
+        pinned = self.list_pinned()
+        free = [one for one in self._nodes.processes.values() if self._cluster.is_serving(one.id)]
+        free = [one for one in free if one.id not in pinned]
+        refused = [one for one in free if not may_evict(self.simulation.kubernetes, CLUSTER.namespace, one.name)]
+        if pinned:
+            refused = [one for one in refused if one.machine in self._list_draining()] if refused == free else []
+        return [one.name for one in refused]
 
     def _check_drains(self):
-        cluster, kafka, now = self._cluster, self.simulation.kafka, self.simulation.now
-        is_whole = all(len(one.isr) == len(one.replicas) for one in kafka.list_partitions())
+        cluster, now = self._cluster, self.simulation.now
         is_starting = any(
             one.state in (State.STARTING, State.RECOVERING) or (one.is_stopping and one.state is not State.OFF)
             for one in self._nodes.processes.values()
         )
-        is_voting = len(kafka.list_running_voters()) == len(kafka.voters)
-        if not is_whole or is_starting or not is_voting or not (blocked := self._list_unevictable()):
+        if not self._is_in_sync() or is_starting or not (blocked := self._list_unevictable()):
             self._blocked_since = None
         elif self._blocked_since is None:
             self._blocked_since = now, cluster.finished

@@ -16,6 +16,7 @@ class State(Enum):
     STARTING = "starts, or waits for the quorum"
     RECOVERING = "recovers its logs"
     SERVING = "serves"
+    HUNG = "accepts connections, and answers nothing"
     CRASHING = "ends at each start"
     DISK_FULL = "waits for room on its disk"
     OFF = "has ended with its machine"

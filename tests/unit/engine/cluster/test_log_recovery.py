@@ -129,7 +129,7 @@ def test_no_replacement_begins_for_a_broker_that_recovers(recovering, transfer, 
     cluster = Mock(spec=["spec", "status"])
     cluster.spec.failover, cluster.status.nodes = None, [away]
     serving = UpgradeNode(NodeState(0, "demo-nodes-0", True, True, NodeHealth.READY), ready_since=long_ago)
-    observed = Mock(view=Mock(members=[serving]), desired=Mock(staying=[0, 1]))
+    observed = Mock(view=Mock(members=[serving]), desired=Mock(broker_ids={0, 1}, leaving=set()))
     objects = objects_of()
     objects.recoveries = {away.name: RecoveryProgress(NOW - timedelta(minutes=5), LogRecovery(9, 9), recovering)}
     kafka = RunningKafka(Mock(clock=lambda: NOW), Mock())

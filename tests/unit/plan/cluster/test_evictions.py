@@ -105,3 +105,39 @@ def test_a_replica_or_a_controller_that_is_behind_is_noticed_though_all_pods_are
     assert all_in_sync(topics(2, 0, 1), quorum())
     assert not all_in_sync(topics(0, 1), quorum())
     assert not all_in_sync(topics(0, 1, 2), quorum(behind=frozenset({2})))
+
+
+@pytest.mark.parametrize("cause", [{"volume_deleting": True}, {"present_lacks": "its Secret is missing"}])
+def test_beside_a_node_that_would_not_come_back_only_a_node_on_a_drained_machine_may_be_evicted(cause) -> None:
+    nodes = [replace(NODES[0], **cause), *NODES[1:]]
+    assert tighten_budget(OPEN, nodes) == tighten_budget(only(0), nodes) == NO_EVICTIONS
+    assert plan_budget(OPEN, nodes, None) == plan_budget(OPEN, nodes, kafka()) == NO_EVICTIONS
+    assert plan_budget(OPEN, nodes, kafka(), waiting=nodes) == only(1)
+    assert tighten_budget(only(1), nodes) == only(1)
+    needs_all_but_the_first = kafka(partition("orders", {0, 1, 2}, {1, 2}))
+    assert plan_budget(only(1), nodes, needs_all_but_the_first, waiting=nodes) == NO_EVICTIONS
+
+
+def test_an_object_that_only_the_next_revision_lacks_stops_no_eviction() -> None:
+    nodes = [replace(NODES[0], lacks="its Secret is missing"), *NODES[1:]]
+    assert tighten_budget(OPEN, nodes) == plan_budget(NO_EVICTIONS, nodes, kafka()) == OPEN
+
+
+@pytest.mark.parametrize("state", [None, kafka(partition("orders", {0, 1, 3}, {0, 1}))])
+def test_a_crashing_node_keeps_its_pod_while_its_claim_is_being_deleted(state) -> None:
+    crashing = replace(STARTING, health=NodeHealth.STUCK, volume_deleting=True)
+    assert plan_budget(only(3), [*NODES, crashing], state) == NO_EVICTIONS
+
+
+def test_hung_brokers_may_be_evicted_and_stay_out_of_the_budget_until_they_are_back() -> None:
+    hung = [replace(node(id_, stale=False, roles="b"), hung=True) for id_ in (3, 4)]
+    state = kafka(partition("orders", {0, 1, 3}, {0, 1}), partition("prices", {0, 1, 4}, {0, 1}))
+    assert plan_budget(NO_EVICTIONS, [*NODES, *hung], state) == only(3, 4)
+    assert tighten_budget(only(3, 4), [*NODES, *hung]) == only(3, 4)
+    assert tighten_budget(only(3, 4), [*NODES, *(replace(one, hung=False) for one in hung)]) == NO_EVICTIONS
+
+
+@pytest.mark.parametrize(("behind", "budget"), [(frozenset(), only(2)), (frozenset({1}), NO_EVICTIONS)])
+def test_a_hung_broker_that_votes_may_be_evicted_only_if_the_quorum_can_spare_it(behind, budget) -> None:
+    nodes = [*NODES[:2], replace(NODES[2], hung=True)]
+    assert plan_budget(NO_EVICTIONS, nodes, kafka(brokers=2, seen=quorum(behind=behind))) == budget

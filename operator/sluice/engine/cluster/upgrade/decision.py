@@ -77,6 +77,7 @@ async def decide_upgrade_step(
         measured_before=measured(now - _BASELINE) if measured and may_begin else {},
         leftover=view.leftover,
         returning=returning,
+        gaining=kafka.gaining,
     )
     step = steps.plan_upgrade_step(view.upgrade, upgrade, cluster.spec.upgrade or Upgrade(), context.clock())
     return NodeDecision(step, replace(view, upgrade=step.status) if isinstance(step, RecordUpgrade) else view, back)
@@ -99,7 +100,7 @@ def _find_returning_node(cluster: Cluster, view: NodesView) -> str | None:
 def list_restart_vetoes(observed: ObservedCluster, kafka: KafkaView, cold: Mapping[int, str]) -> dict[int, str]:
     """Reasons to leave nodes alone for a moment, by node id."""
     vetoes = {}
-    for node in (member.node for member in observed.view.members):
+    for node in observed.view.nodes:
         if node.certificate_expired and kafka.may_answer:
             vetoes[node.id] = (
                 f"{node.name}: {node.trouble}. Sluice will restart it if Kafka doesn't respond within a minute"
@@ -196,6 +197,7 @@ def view_revisions(
                 member,
                 since=None if superseded else way_back.since,
                 worked=way_back.worked,
+                lagged=way_back.lagged,
                 inherited=exempt or (record is not None and format_time(way_back.since) < record.started_at),
                 possible_obstacles=list_possible_obstacles(way_back.template, present[node.id]["spec"]["template"]),
             )

@@ -163,7 +163,10 @@ async def write_template(
         member = next(member for member in observed.view.members if member.node.id == node.id)
         # A node that an unfinished change has broken did work with the revision that a rollback would bring.
         worked = step.node.health is NodeHealth.READY or (member.superseded and member.worked and not member.obstacle)
-        stateful_set = revision.upgraded_revision(observed.desired.stateful_sets[node.id], present, now, worked=worked)
+        # For the same reason, lag that may come from an unfinished change is no excuse.
+        lagged = member.lagged if member.superseded else step.lags
+        target = observed.desired.stateful_sets[node.id]
+        stateful_set = revision.upgraded_revision(target, present, now, worked=worked, lagged=lagged)
     if stateful_set is not present and (step.node.health is NodeHealth.READY or step.node.restarting):
         stateful_set = revision.mark_restarting(stateful_set)
     await objects.ensure(stateful_set)

@@ -8,9 +8,9 @@ all.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from datetime import datetime, timedelta
-from typing import Final
+from typing import Final, NamedTuple
 
 from sluice.api.upgrade import Upgrade, UpgradedNode
 from sluice.plan.cluster.restart_gate import KafkaState
@@ -26,6 +26,13 @@ MOST_INTERRUPTIONS: Final = 5
 """The number of times that a node may become unready in one soak, in the same pod and without an outside cause."""
 
 
+class _Lag(NamedTuple):
+    """The number of a node's replicas that lag, and whether the records that they lack are getting fewer."""
+
+    replicas: int
+    is_falling: bool
+
+
 def track_upgraded_nodes(
     members: Sequence[UpgradeNode],
     known: Iterable[UpgradedNode],
@@ -34,11 +41,16 @@ def track_upgraded_nodes(
     now: datetime,
     *,
     is_soaking: bool = False,
+    gaining: Collection[int] = (),
 ) -> list[UpgradedNode]:
     """Update the status records of the upgraded ones among ``members``, in the order of their upgrades.
 
     Idle nodes that nothing waits for follow, if they have been ready with the new revision: that must not be forgotten,
     or the revision would be blamed for their lost machines.
+
+    Args:
+        members: all nodes, also those that have left the spec.
+        gaining: ids of the brokers whose lag is falling.
     """
     records = _find_records(members, known)
     started = {member.node.id for member in members if _has_started(member, records.get(member.node.id))}
@@ -48,7 +60,8 @@ def track_upgraded_nodes(
     for member in sort_upgraded(members):
         node = records.pop(member.node.id)
         is_stale = member.node.why_stale is not None  # its pod isn't of the new revision yet
-        tracked.append(node if is_stale else _track_node(member, node, around, behind[node.id], policy, now))
+        lag = _Lag(behind[node.id], is_falling=node.id in gaining)
+        tracked.append(node if is_stale else _track_node(member, node, around, lag, policy, now))
     idle = [node for node in records.values() if node.id in started]
     return [*tracked, *(UpgradedNode(id=node.id, since=node.since, was_ready=True) for node in idle)]
 
@@ -70,18 +83,19 @@ def _has_started(member: UpgradeNode, node: UpgradedNode | None) -> bool:
 
 
 def _track_node(
-    member: UpgradeNode, node: UpgradedNode, around: Surroundings, behind: int, policy: Upgrade, now: datetime
+    member: UpgradeNode, node: UpgradedNode, around: Surroundings, lag: _Lag, policy: Upgrade, now: datetime
 ) -> UpgradedNode:
     # Catching up once is proof enough: later lag comes from a new disk, or a long absence.
-    caught_up = node.caught_up or (member.ready and around.kafka is not None and not behind) or None
+    caught_up = node.caught_up or (member.ready and around.kafka is not None and not lag.replicas) or None
     cause = None if member.ready and caught_up else find_outside_cause(member, around)
     ended = format_time(member.ended_at) if member.ended_at is not None else None
     excused = ended if is_crash_excused(member, around) else node.excused_crash
     hopeless = member.hopeless and cause is None and (member.obstacle is not None or ended is None or ended != excused)
     stopped = node.ready and not member.ready
     is_interrupted = stopped and cause is None and not member.new_pod and not member.node.restarting
-    lags = member.ready and not caught_up and cause is None and (behind or node.behind_since is not None)
-    behind_since, replicas_behind = _track_lag(node, behind, policy, now) if lags else (None, None)
+    lags = member.ready and not caught_up and cause is None and (lag.replicas or node.behind_since is not None)
+    behind_since, replicas_behind = _track_lag(node, lag, policy, now) if lags else (None, None)
+    has_waited = (node.waits_for and cause is None) or (node.behind_since and caught_up)
     return node.model_copy(
         update={
             "ready": member.ready,
@@ -92,19 +106,19 @@ def _track_node(
             "replicas_behind": replicas_behind,
             "caught_up": caught_up,
             "waits_for": cause,
-            "waited_until": format_time(now) if node.waits_for and cause is None else node.waited_until,
+            "waited_until": format_time(now) if has_waited else node.waited_until,
             "excused_crash": excused,
         }
     )
 
 
-def _track_lag(node: UpgradedNode, behind: int, policy: Upgrade, now: datetime) -> tuple[str, int]:
+def _track_lag(node: UpgradedNode, lag: _Lag, policy: Upgrade, now: datetime) -> tuple[str, int]:
     """The time of a lagging node's latest progress, and its lagging replicas then. Not each replica costs a write."""
     if node.behind_since is None or node.replicas_behind is None:
-        return node.behind_since or format_time(now), behind
+        return node.behind_since or format_time(now), lag.replicas
     is_due = now - datetime.fromisoformat(node.behind_since) >= timedelta(seconds=policy.progress_deadline_seconds / 10)
-    if is_due and 0 < behind < node.replicas_behind:
-        return format_time(now), behind
+    if is_due and lag.replicas and (lag.is_falling or lag.replicas < node.replicas_behind):
+        return format_time(now), lag.replicas
     return node.behind_since, node.replicas_behind
 
 

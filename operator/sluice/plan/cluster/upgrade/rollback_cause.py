@@ -1,8 +1,8 @@
 """Whether trouble in an upgrade is the fault of the new revision. Only then is the upgrade rolled back.
 
 The rule: trouble isn't the revision's fault if the revision can't have caused it, if the node has run with the revision
-and now only lacks a place to run, or if nodes without the revision have the same trouble. A rollback would restart
-every upgraded node, and help none. So the upgrade waits.
+and now only lacks a place to run, if it lagged before it got the revision, or if nodes without the revision have the
+same trouble. A rollback would restart every upgraded node, and help none. So the upgrade waits.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ class Surroundings:
     """The cluster around an upgraded node.
 
     Attributes:
+        members: all nodes, also those that have left the spec.
         started: ids of the upgraded nodes that have been ready with the new revision.
         lagging: ids of the nodes that haven't caught up with the others.
         is_soaking: the upgraded nodes have to pass a soak before the upgrade goes on.
@@ -51,6 +52,8 @@ def find_outside_cause(member: UpgradeNode, around: Surroundings) -> str | None:
         return None if _has_caused(member.obstacle, member, around) else member.obstacle.value
     if _lacks_quorum(member, around):
         return "the controller quorum"
+    if member.ready and member.lagged:
+        return "replication, which was already lagging before the upgrade"
     if member.ready and any(other.ready and other.node.id in around.lagging for other in around.unchanged):
         return "replication, which is also lagging on nodes that aren't upgraded"
     return None
@@ -76,7 +79,7 @@ def list_disturbances(members: Sequence[UpgradeNode], kafka: KafkaState | None) 
     """
     partitions = kafka.partitions if kafka is not None else ()
     missed = {broker for part in partitions if len(part.isr) < part.min_isr for broker in part.replicas}
-    absent = [member.node for member in members if member.node.health is not NodeHealth.READY]
+    absent = [member.node for member in members if not member.node.is_working]
     return [f"{node.name} isn't ready" for node in absent if not node.idle or node.id in missed]
 
 

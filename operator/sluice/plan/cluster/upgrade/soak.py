@@ -27,6 +27,7 @@ class UpgradeNode:
         release_only: ``why_target`` comes of another release of Sluice, and not of a change of the spec.
         hopeless: it crashes, has no image or can't be set up. A missing machine or failing disk doesn't count.
         worked: the node worked at the time of its upgrade.
+        lagged: the node was behind the others at the time of its upgrade.
         progress_at: the latest progress of a broker that is starting; see `RecoveryProgress.at`.
         superseded: it runs an earlier change that hasn't completed, and waits for its turn to get the present one.
         inherited: it counts as upgraded, but is no canary: the spec or the Sluice release has changed since its turn.
@@ -49,6 +50,7 @@ class UpgradeNode:
     hopeless: bool = False
     release_only: bool = False
     worked: bool = True
+    lagged: bool = False
     progress_at: datetime | None = None
     pool: str = ""
     superseded: bool = False
@@ -131,11 +133,18 @@ def is_soak_due(record: UpgradeStatus | None, members: Sequence[UpgradeNode], po
 def soaking_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode], policy: Upgrade) -> datetime | None:
     """The time from which measurements count in the running soak; None if no soak is running.
 
-    Measurements from a time in which any node was down say little about the upgraded ones.
+    Measurements from a time in which any node was down, or an upgraded one was catching up, say little.
     """
     if not is_soak_due(record, members, policy) or not all(member.ready for member in sort_upgraded(members)):
         return None
-    return watched_since(members)
+    return undisturbed_since(record, members)
+
+
+def undisturbed_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode]) -> datetime | None:
+    """The latest time at which a node became ready, or an upgraded node stopped waiting or catching up."""
+    nodes = record.nodes if record is not None else ()
+    waited = [datetime.fromisoformat(node.waited_until) for node in nodes if node.waited_until]
+    return max(filter(None, [watched_since(members), *waited]), default=None)
 
 
 def find_peers(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode]) -> dict[int, set[int]]:

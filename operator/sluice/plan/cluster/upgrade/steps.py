@@ -14,7 +14,7 @@ their own, the first broker is a canary too, once all controllers are upgraded.
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
@@ -26,6 +26,7 @@ from sluice.plan.cluster.restart_gate import (
     NodesUpToDate,
     RestartNode,
     RestartWait,
+    find_lagging_nodes,
     plan_restart,
 )
 from sluice.plan.cluster.upgrade.baseline import add_loads, measure_latencies, recall_loads
@@ -62,6 +63,7 @@ from sluice.plan.cluster.upgrade.soak import (
     is_soak_due,
     soak_seconds,
     sort_upgraded,
+    undisturbed_since,
     watched_since,
 )
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, gravest_verdict
@@ -78,7 +80,8 @@ class ObservedUpgrade:
     for a new Sluice release alone. ``vetoes``: reasons to delay restarts briefly, by node id. ``measured_before``: the
     probe's recent results, if an upgrade is about to begin.
     ``leftover``: nodes that run but get no updates, such as those of a removed pool. ``returning``: the name of a
-    node that is ready after a requested restart, but may still be catching up.
+    node that is ready after a requested restart, but may still be catching up. ``gaining``: ids of the brokers
+    whose lag is falling.
     """
 
     target: str
@@ -93,6 +96,12 @@ class ObservedUpgrade:
     measured_before: Mapping[int, ProbeResults] = field(default_factory=dict)
     leftover: Sequence[NodeState] = ()
     returning: str | None = None
+    gaining: Collection[int] = ()
+
+    @property
+    def all_nodes(self) -> list[UpgradeNode]:
+        """The members, and the leftover nodes, which never get the new revision."""
+        return [*self.members, *(UpgradeNode(node) for node in self.leftover)]
 
 
 @dataclass(frozen=True)
@@ -106,11 +115,12 @@ class RecordUpgrade:
 
 @dataclass(frozen=True)
 class AdvanceNode:
-    """Upgrade this node: restart it with the revision that the spec asks for."""
+    """Upgrade this node: restart it with the revision that the spec asks for. ``lags``: it is behind the others."""
 
     node: NodeState
     why: str
     notes: Sequence[str] = ()
+    lags: bool = False
 
 
 @dataclass(frozen=True)
@@ -177,7 +187,7 @@ def _begin_upgrade(
         from_version=state.from_version,
         to_version=state.to_version,
         started_at=format_time(now),
-        nodes=track_upgraded_nodes(state.members, unfinished.nodes if unfinished else (), state.kafka, policy, now),
+        nodes=track_upgraded_nodes(state.all_nodes, unfinished.nodes if unfinished else (), state.kafka, policy, now),
         baseline=unfinished.baseline if unfinished else measure_latencies(state.measured_before),
         retry=state.retry,
     )
@@ -193,7 +203,9 @@ def _progress(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, no
     """The next step of a running upgrade, beginning with the health of the nodes that are upgraded already."""
     upgraded = sort_upgraded(state.members)
     is_soaking = is_soak_due(record, state.members, policy)
-    nodes = track_upgraded_nodes(state.members, record.nodes, state.kafka, policy, now, is_soaking=is_soaking)
+    nodes = track_upgraded_nodes(
+        state.all_nodes, record.nodes, state.kafka, policy, now, is_soaking=is_soaking, gaining=state.gaining
+    )
     updated = record.model_copy(update={"nodes": nodes})
     if failed := list_health_objections(upgraded, nodes, policy, now):
         return _begin_rollback(updated, failed)
@@ -261,7 +273,8 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
             return _defer_restarts(
                 [member for member in state.members if member.why_target is not None], state.permission
             )
-        return AdvanceNode(chosen.node, chosen.why, chosen.notes)
+        lags = state.kafka is not None and any(find_lagging_nodes([chosen.node], state.kafka))
+        return AdvanceNode(chosen.node, chosen.why, chosen.notes, lags)
     if isinstance(chosen, NodesUpToDate):
         ended = record.model_copy(update={"phase": UpgradePhase.COMPLETE, "ended_at": format_time(now)})
         return RecordUpgrade(ended, f"the upgrade is complete: {record.what}")
@@ -294,7 +307,9 @@ def _soak(
         assess_probe_failures(brokers, others, window.measured, analysis),
         assess_query_failures(window.answers, analysis.failure_limit),
     )
-    disturbed = list_disturbances(state.members, state.kafka)
+    disturbed = list_disturbances(state.all_nodes, state.kafka)
+    excused = {node.id for node in record.nodes if node.waits_for or (node.behind_since and node.id in state.gaining)}
+    disturbed += [f"{member.node.name} is catching up" for member in upgraded if member.node.id in excused]
     disturbed += [f"{state.returning} is catching up after a requested restart"] if state.returning else []
     if early.result is AnalysisResult.FAILED and not disturbed:
         return _begin_rollback(record, early.why)
@@ -327,7 +342,8 @@ def _soak(
         ),
         assess_answers(window.answers, analysis.failure_limit),
     )
-    overdue = now - max(end, watched_since(state.members) or end) > timedelta(seconds=policy.progress_deadline_seconds)
+    measured_since = max(end, undisturbed_since(record, state.members) or end)
+    overdue = now - measured_since > timedelta(seconds=policy.progress_deadline_seconds)
     match verdict.result:
         case AnalysisResult.FAILED | AnalysisResult.UNSETTLED if disturbed:
             why = f"{'; '.join(verdict.why)}. That may be because {', '.join(disturbed)}"

@@ -7,12 +7,14 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
-from sluice.plan.cluster.restart_gate import RestartWait
+from sluice.plan.cluster.restart_gate import NodeHealth, NodeState, RestartWait
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
+from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults
+from sluice.plan.cluster.upgrade.soak import soaking_since
 from sluice.plan.cluster.upgrade.steps import SoakNodes
 from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
-from tests.unit.plan.cluster.upgrade.upgrade_fleet import WELL, Fleet, Played
+from tests.unit.plan.cluster.upgrade.upgrade_fleet import POLICY, WELL, Fleet, Played
 
 UNMEASURED = {"measured": {0: WELL}}
 
@@ -217,6 +219,52 @@ def test_a_broker_may_catch_up_slowly_while_more_and_more_replicas_are_in_sync()
             fleet.look()
     assert phase_of(fleet) is UpgradePhase.PROGRESSING
     assert phase_after_an_hour(fleet) is not UpgradePhase.PROGRESSING
+
+
+def test_a_broker_may_catch_up_for_hours_while_its_lag_falls_and_is_judged_afterwards() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.lagging = {1: 1}
+    fleet.gaining = {1}
+    fleet.measured[1] = ProbeResults(failures=9, last_failure="timed out")
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+    fleet.lagging = {}
+    fleet.look()
+    members = [fleet.member(node) for node in fleet.nodes]
+    assert fleet.now - soaking_since(fleet.record, members, POLICY) < timedelta(seconds=5)
+    assert phase_after_an_hour(fleet) is not UpgradePhase.PROGRESSING
+
+
+def test_a_broker_whose_lag_stops_falling_gets_one_more_deadline() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.lagging = {1: 1}
+    fleet.gaining = {1}
+    phase_after_an_hour(fleet)
+    fleet.gaining = set()
+    for _ in range(100):
+        fleet.look()
+    assert phase_of(fleet) is UpgradePhase.PROGRESSING
+    assert phase_after_an_hour(fleet) is not UpgradePhase.PROGRESSING
+
+
+def test_lag_from_before_the_restart_is_waited_for() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.lagging = {1: 1}
+    fleet.nodes[1].seen = {"lagged": True}
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+def test_lag_that_a_broker_of_a_removed_pool_has_too_is_waited_for() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.leftover = [NodeState(9, "node-9", False, True, NodeHealth.READY, leaving=True)]
+    fleet.lagging = {1: 5, 9: 5}
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+def test_failures_of_the_probe_are_not_blamed_on_the_canary_while_a_broker_of_a_removed_pool_hangs() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.leftover = [NodeState(9, "node-9", False, True, NodeHealth.READY, leaving=True, hung=True)]
+    fleet.measured[1] = ProbeResults(failures=9, last_failure="timed out")
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
 
 
 def test_lag_that_other_brokers_have_too_is_waited_for() -> None:

@@ -85,6 +85,8 @@ class Fleet:
     """The obstacles that the change can cause."""
     lagging: dict[int, int] = field(default_factory=dict)
     """The number of partitions, of ten, in which a broker isn't in sync."""
+    gaining: set[int] = field(default_factory=set)
+    leftover: Sequence[NodeState] = ()
 
     def __post_init__(self) -> None:
         self.nodes = [Played(number, roles) for number, roles in enumerate(self.roles)]
@@ -174,6 +176,8 @@ class Fleet:
         )
         leader = self.leader if self.leader in ready else min((v.id for v in voters if v.id in ready), default=-1)
         brokers = {node.id for node in self.nodes if "b" in node.roles and not node.idle}
+        brokers |= {node.id for node in self.leftover}
+        ready |= {node.id for node in self.leftover if node.is_working}
         all_of_them, up = frozenset(brokers), frozenset(brokers & ready)
         parts = [
             PartitionState(TopicPartition("t", index), all_of_them, up - behind, 2, all_of_them)
@@ -191,6 +195,8 @@ class Fleet:
             retry=self.retry,
             permission=self.permission,
             vetoes=self.vetoes,
+            gaining=self.gaining,
+            leftover=self.leftover,
         )
         return steps.plan_upgrade_step(self.record, seen, POLICY, self.now)
 

@@ -1,0 +1,38 @@
+"""Reports pinned nodes, which run, but wouldn't come back with their data from a restart or an eviction."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.step_values import NodeDecision
+from sluice.plan.cluster.restart_gate import NodeHealth, RestartWait
+from sluice.plan.cluster.upgrade.soak import UpgradeNode
+from sluice.plan.problem import Problem
+from sluice.plan.text import join_sentences, join_some
+
+_REFUSED: Final = "Sluice doesn't restart such a node, and the PodDisruptionBudget doesn't allow its eviction"
+
+
+def report_pinned_nodes(decided: NodeDecision) -> list[Problem]:
+    """The problem with pinned nodes whose pods are ready, if there are any. Other nodes are reported as unready."""
+    skipped = {member.node.id for member in decided.view.members if _is_left_to_restart(member, decided)}
+    ready = [node for node in decided.view.nodes if node.health is NodeHealth.READY and node.id not in skipped]
+    messages = [node.why_not_restart for node in ready if node.volume_deleting]
+    for lacks in dict.fromkeys(node.present_lacks for node in ready if node.present_lacks):
+        lacking = [node.name for node in ready if node.present_lacks == lacks]
+        messages.append(f"{lacking[0]} wouldn't start again: {lacks}")
+        if len(lacking) > 1:
+            messages.append(f"the same applies to {join_some(lacking[1:])}")
+    if not messages:
+        return []
+    return [Problem(Reason.NODE_CANNOT_RESTART, join_sentences([*messages, _REFUSED]))]
+
+
+def _is_left_to_restart(member: UpgradeNode, decided: NodeDecision) -> bool:
+    """Whether a rolling restart reports the node by being blocked, or brings it a template that lacks nothing."""
+    if member.current or decided.view.at_rest:
+        return False
+    if isinstance(decided.step, RestartWait) and decided.step.blocked:
+        return True
+    return not (member.node.volume_deleting or member.target_lacks)
