@@ -238,6 +238,24 @@ groups:
             The object's Ready condition hasn't been True for 15 minutes, or the operator hasn't reconciled the object
             for an hour. The operator normally reconciles every object at least every 15 minutes.
           runbook_url: docs/runbooks/SluiceObjectNotReady.md
+      - alert: SluiceCheckUnknown
+        expr: |
+          max by (kind, namespace, name, type) (
+            sluice_object_condition_failing{
+              kind=~"Topic|ConsumerGroup|Archive", status="Unknown", type!~"SchemaReady|SnapshotsTaken|Verified|Locked",
+              reason!~"Paused|ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded"
+            }
+          )
+            and on (kind, namespace, name) sluice_object_ready == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Sluice can't check {{ $labels.type }} for {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}"
+          description: >-
+            The alerts that depend on this check can't fire. The message of the object's {{ $labels.type }} condition
+            explains the cause.
+          runbook_url: docs/runbooks/SluiceCheckUnknown.md
       - alert: SluiceRollStuck
         expr: |
           max by (kind, namespace, name) (
@@ -575,6 +593,7 @@ groups:
         expr: |
           max by (kind, namespace, name, type, reason) (
             sluice_object_condition_failing{kind="Archive", type=~"AllTopicsArchived|WithoutGaps|Verified", reason!~"Progressing|RecordsMissedEarlier"}
+              unless sluice_object_condition_failing{type!="Verified", status="Unknown"}
           )
           or
           max by (kind, namespace, name, type, reason) (
@@ -608,7 +627,7 @@ groups:
           runbook_url: docs/runbooks/SluiceArchiveKeyRotated.md
       - alert: SluiceArchiveUnreadable
         expr: |
-          max by (kind, namespace, name) (sluice_object_condition_failing{kind="Archive", type="Readable"})
+          max by (kind, namespace, name) (sluice_object_condition_failing{kind="Archive", type="Readable", status="False"})
         for: 15m
         labels:
           severity: warning

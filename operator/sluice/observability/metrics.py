@@ -342,6 +342,12 @@ class Metrics:
         if self._is_leader:
             gauge.set(owner, common, rest, numbers)
 
+    def forget_measurements(self, owner: Key) -> None:
+        """Remove the series that describe an object's present state, while Sluice can't measure it."""
+        self.forget_lag(owner)
+        self.topic_sampled.forget(owner)
+        self.topic_misplaced.forget(owner)
+
     def forget_lag(self, owner: Key) -> None:
         """Remove a group's lag and dead-letter series while they can't be measured: old values would mislead."""
         for gauge in (self.group_lag_records, self.group_lag_seconds, self.group_burn_rate, self.group_budget_left):

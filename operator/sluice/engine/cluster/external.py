@@ -114,6 +114,7 @@ async def report_external(
         brokers=len(description.brokers),
         capabilities=await surveys.list_capabilities(cluster, admin),
     )
+    notes += surveys.list_warnings(cluster.key)
     message = join_sentences([describe_external_cluster(cluster, len(description.brokers)), *notes])
     own = ClusterReadiness(True, Reason.READY, message)
     restore = await restores.advance(cluster, observed, has_kafka=True, is_ready=True)
@@ -148,10 +149,18 @@ class KafkaSurveyor:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._last: dict[Key, _LastSurvey] = {}
+        self._failed: set[Key] = set()
 
     def forget(self, key: Key) -> None:
         """Drop what is known of a cluster that is gone."""
         self._last.pop(key, None)
+        self._failed.discard(key)
+
+    def list_warnings(self, key: Key) -> list[str]:
+        """A warning if the last survey has failed. Its result remains in the status, because decisions rely on it."""
+        if key not in self._failed:
+            return []
+        return ["Sluice can't check which features work with this cluster, so status.capabilities may be out of date"]
 
     async def list_capabilities(self, cluster: Cluster, admin: KafkaAdmin) -> list[CapabilityStatus]:
         """The status of each Sluice feature on an external Kafka; the recorded status while Kafka doesn't answer."""
@@ -165,7 +174,9 @@ class KafkaSurveyor:
                     last = self._last[cluster.key] = _LastSurvey(now, inputs, assess_capabilities(survey))
         except (KafkaError, TimeoutError) as error:
             logger.info("%s: can't check which features work with this cluster right now: %r", cluster.key, error)
+            self._failed.add(cluster.key)
             return cluster.status.capabilities
+        self._failed.discard(cluster.key)
         return last.capabilities
 
 

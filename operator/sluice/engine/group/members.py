@@ -76,7 +76,9 @@ class MembersStep(GroupStep):
 def _membership(observed: ObservedGroup, memory: _LastMembersScan, now: datetime) -> MembershipStatus | None:
     """The membership to show: the present one, unless the status has the same, or has just changed."""
     before, membership = observed.group.status.membership, observed.membership
-    if membership is None or memory.shown == (membership, before):
+    if membership is None:
+        return None
+    if memory.shown == (membership, before):
         return before
     if before is not None and abs(now - before.time) < _LEAST_INTERVAL and not is_report_requested(observed.group):
         return before

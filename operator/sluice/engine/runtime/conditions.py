@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from typing import Any, Final
 
@@ -11,6 +12,7 @@ from sluice.api.objects import KINDS, AnyResource, Resource, has_true_condition,
 from sluice.api.reading import keep_unknown
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError
+from sluice.engine.runtime.measurements import UNCHECKED, clear_measured_fields, list_unmeasured
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ConflictError, NotFoundError
 from sluice.plan.problem import Problem
@@ -184,12 +186,23 @@ async def write_conditions(context: Context, resource: AnyResource, conditions: 
     return await write_status(context, resource, status)
 
 
+def withdraw_measurements(resource: AnyResource, now: datetime, reason: Reason) -> AnyResource:
+    """The object with the status that is left while Sluice can't measure anything for it."""
+    stored = resource.status.conditions
+    unknown = stamp_conditions(resource, now, list_unmeasured(resource.key.kind, stored, reason, UNCHECKED))
+    by_type = {condition.type: condition for condition in (*stored, *unknown)}
+    status = clear_measured_fields(resource.status).model_copy(update={"conditions": list(by_type.values())})
+    return replace(resource, status=status)
+
+
 async def write_paused(context: Context, resource: AnyResource, *, stopped: str | None = None) -> bool:
     """Report in the reason of ``Ready`` that reconciliation is paused. Its status and observed generation stay.
 
     ``stopped`` describes how the object's work was stopped during the pause. ``Ready`` is False then, and Unknown once
-    the work runs again.
+    the work runs again. Measurements are withdrawn.
     """
+    resource = withdraw_measurements(resource, context.clock(), Reason.PAUSED)
+    context.metrics.forget_measurements(resource.key)
     message = f"reconciliation is suspended by the annotation {PAUSED_ANNOTATION}: remove it to resume"
     old = {c.type: c for c in resource.status.conditions}
     before = old.pop(ConditionType.READY.value, None)

@@ -13,7 +13,10 @@ class UserError(Exception):
 
     Attributes:
         retry_after: seconds until the next reconciliation, if one is needed even without a change.
+        keeps_measurements: the measurements in the status are current, although the reconciliation has failed.
     """
+
+    keeps_measurements = False
 
     def __init__(self, reason: Reason, message: str, retry_after: float | None = None) -> None:
         super().__init__(message)
@@ -24,6 +27,9 @@ class UserError(Exception):
 
 class WaitingError(Exception):
     """A dependency is missing: ``Ready=False`` and ``Reconciling=True``, and a retry in ``retry_after`` seconds."""
+
+    keeps_measurements = False
+    """As in `UserError`."""
 
     def __init__(self, reason: Reason, message: str, retry_after: float = 15.0) -> None:
         super().__init__(message)
@@ -109,6 +115,8 @@ class CredentialsWithheldError(WaitingError):
 
 class ChangedError(WaitingError):
     """The object was changed or deleted during this reconciliation, which is repeated in a second."""
+
+    keeps_measurements = True
 
     def __init__(self, what: str) -> None:
         super().__init__(Reason.PROGRESSING, f"{what} was modified in the meantime", retry_after=1.0)

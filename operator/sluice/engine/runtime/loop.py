@@ -254,7 +254,6 @@ class ReconcileLoop:
         except Exception as error:  # noqa: BLE001 - classified by _settle
             results[key] = error
         else:
-            self.context.metrics.forget_lag(key)
             results[key] = Outcome()
         return False
 
@@ -263,19 +262,20 @@ class ReconcileLoop:
 
         The status is written first: if that fails, nothing is scheduled. ``stretch`` is the jitter factor of delays.
         """
-        if isinstance(result, Exception):
-            self.context.metrics.forget_lag(key)
+        is_measured = isinstance(result, Outcome) or getattr(result, "keeps_measurements", False)
+        if not is_measured:
+            self.context.metrics.forget_measurements(key)
         match result:
             case Outcome(requeue_after=after, in_step=in_step):
                 self._measure_last_success(key)
                 self._schedule_next(key, after, in_step=in_step)
                 return "success"
             case WaitingError(retry_after=after):
-                await self._report_error(key, result.reason, result.message, stalled=False)
+                await self._report_error(key, result.reason, result.message, stalled=False, is_measured=is_measured)
                 self._schedule_next(key, after * stretch)
                 return "waiting"
             case UserError() | KafkaRefusedError():
-                await self._report_error(key, result.reason, result.message, stalled=True)
+                await self._report_error(key, result.reason, result.message, stalled=True, is_measured=is_measured)
                 refused = refusal_retry_delay(self._read_leniently(key), self.context.clock()) * stretch
                 self._schedule_next(key, refused if isinstance(result, KafkaRefusedError) else result.retry_after)
                 return "user_error"
@@ -284,7 +284,7 @@ class ReconcileLoop:
             case _:
                 outcome = "error"
                 if self._is_worth_reporting(key) and not _is_namespace_terminating(result):
-                    await self._report_error(key, *explain_error(result), stalled=False)
+                    await self._report_error(key, *explain_error(result), stalled=False, is_measured=False)
         self._schedule.schedule_retry(key, self._lane(key), asyncio.get_running_loop().time())
         return outcome
 
@@ -325,8 +325,11 @@ class ReconcileLoop:
         }
         metrics.replace(key, metrics.condition_failing, series)
 
-    async def _report_error(self, key: Key, reason: Reason, message: str, *, stalled: bool) -> None:
-        """Write ``Ready=False`` with the error, and publish an Event if the object is newly stalled."""
+    async def _report_error(self, key: Key, reason: Reason, message: str, *, stalled: bool, is_measured: bool) -> None:
+        """Write ``Ready=False`` with the error, and publish an Event if the object is newly stalled.
+
+        The same write withdraws the measurements that this reconciliation hasn't made.
+        """
         resource = self._read_leniently(key)
         if resource is None:
             return
@@ -341,8 +344,10 @@ class ReconcileLoop:
         before = {(c.type, c.status, c.reason) for c in resource.status.conditions}
         reconciler = self._reconcilers[key.kind]
         own = []
-        if isinstance(reconciler, MeasuringReconciler):
-            own = reconciler.list_unknown_conditions(resource, reason, message)
+        if not is_measured:
+            if isinstance(reconciler, MeasuringReconciler):
+                own = reconciler.list_unknown_conditions(resource, reason, message)
+            resource = status.withdraw_measurements(resource, self.context.clock(), reason)
         conditions = build(resource, self.context.clock(), reason, message, own=own)
         await status.write_conditions(self.context, resource, conditions)
         if stalled and not before.issuperset((c.type, c.status, c.reason) for c in conditions):

@@ -76,7 +76,7 @@ class Reconciler(Protocol):
 
 @runtime_checkable
 class MeasuringReconciler(Protocol):
-    """A reconciler with conditions that are true only as long as it keeps checking, such as a group's lag."""
+    """A reconciler with its own words for conditions that it can't check. `measurements` has the general rule."""
 
     def list_unknown_conditions(self, resource: Resource[Any, Any], reason: Reason, why: str, /) -> list[Condition]:
         """The measured conditions as ``Unknown``, after a failed reconciliation. The spec may be None."""

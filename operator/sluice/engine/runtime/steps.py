@@ -29,6 +29,7 @@ from sluice.engine.runtime.bulk import ResourceT, call_each, get_readable
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.loop import explain_error, log_failure
+from sluice.engine.runtime.measurements import clear_measured_fields, list_unmeasured
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.kafka.errors import KafkaRefusedError
 
@@ -98,9 +99,9 @@ class ReportingStep(ABC, Generic[ResourceT, ScanT]):
     """
 
     fields: Sequence[str] = ()
-    """Python names of its status fields. They keep their values while the step fails."""
+    """Python names of its status fields. They keep their values while the step fails, except for measurements."""
     conditions: Sequence[ConditionType]
-    """Types of its conditions. While the step fails, the first is ``Unknown`` with the error, and others stay."""
+    """Types of its conditions. While the step fails, the first and those that are measurements are ``Unknown``."""
 
     def wants(self, resource: ResourceT, /) -> bool:
         """Whether the step has to run for the object: its spec uses the feature, or something is left to clean up."""
@@ -207,10 +208,14 @@ async def _run_isolated(step: ReportingStep[Any, ScanT], scan: ScanT) -> Reports
 
 def _report_failure(step: ReportingStep[Any, Any], resource: AnyResource, error: Exception) -> StepReport:
     """The step's part of the present status, with the error in its first condition."""
-    fields = {name: getattr(resource.status, name) for name in step.fields}
+    status = resource.status
     types = {type_.value for type_ in step.conditions}
     present = {condition.type: condition for condition in resource.status.conditions if condition.type in types}
     if not isinstance(error, ChangedError):  # no failure: the changed object is reconciled next
         reason, message = (error.reason, error.message) if isinstance(error, _EXPLAINED) else explain_error(error)
+        status = clear_measured_fields(status)
+        for unknown in list_unmeasured(resource.key.kind, present.values(), reason, message):
+            present[unknown.type] = unknown
         present[step.conditions[0].value] = make_condition(step.conditions[0], None, reason, message)
+    fields = {name: getattr(status, name) for name in step.fields}
     return StepReport(fields, list(present.values()))

@@ -23,6 +23,8 @@ PAUSE_SECONDS: Final = 0.1
 class ConfigRefusedError(KafkaRefusedError):
     """Keys that Kafka refuses, or accepts and ignores, while the others are applied."""
 
+    keeps_measurements = True
+
     def __init__(
         self, reason: Reason, message: str, *, refused: Iterable[str] = (), ignored: Iterable[str] = ()
     ) -> None:

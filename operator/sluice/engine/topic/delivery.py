@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from sluice.api.base import Condition, ConditionType
+from sluice.api.base import ConditionType
 from sluice.api.objects import Key, Topic
 from sluice.api.reasons import Reason
 from sluice.api.topic_verification import WriterKind
@@ -63,15 +63,6 @@ _WAITING_FOR_LEADERS: Final = DeliveryVerdict(
     None, Reason.PROGRESSING, "Sluice samples the topic's records as soon as the leaders of all partitions are ready"
 )
 _TRUTH: Final = {"True": True, "False": False}
-_UNCHECKED: Final = (
-    Reason.KAFKA_UNREACHABLE,
-    Reason.CLUSTER_NOT_READY,
-    Reason.CLUSTER_NOT_FOUND,
-    Reason.CLUSTER_REFUSES_NAMESPACE,
-    Reason.OUTSIDE_TENANT,
-    Reason.CONFLICT,
-)
-"""Reasons for which a Topic doesn't reach these steps."""
 
 _Verdicts = Mapping[ConditionType, DeliveryVerdict]
 
@@ -85,16 +76,7 @@ def _report(context: Context, topic: Topic, verdicts: _Verdicts, again: float) -
     return StepReport(conditions=[make_condition(type_, *verdict) for type_, verdict in verdicts.items()], again=again)
 
 
-class _DeliveryStep(ReportingStep[Topic, TopicScan]):
-    def list_unknown_conditions(self, topic: Topic, reason: Reason, why: str, /) -> list[Condition]:
-        """Its true conditions as ``Unknown``, if the error keeps the step from running."""
-        if reason not in _UNCHECKED:
-            return []
-        true = {condition.type for condition in topic.status.conditions if condition.status == "True"}
-        return [make_condition(type_, None, reason, why) for type_ in self.conditions if type_ in true]
-
-
-class ReplicationCheck(_DeliveryStep):
+class ReplicationCheck(ReportingStep[Topic, TopicScan]):
     """Reports ``ReplicationFits`` by the settings in Kafka, wherever they come from."""
 
     conditions = (ConditionType.REPLICATION_FITS,)
@@ -139,7 +121,7 @@ class _TopicSample:
     verdicts: _Verdicts = field(default_factory=dict)
 
 
-class LogSampler(_DeliveryStep):
+class LogSampler(ReportingStep[Topic, TopicScan]):
     """Reports ``WritersFit`` and ``KeysFit``. After a restart, the conditions stay until the topic has its turn."""
 
     conditions = (ConditionType.WRITERS_FIT, ConditionType.KEYS_FIT)

@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from sluice.api.base import Condition
 from sluice.api.objects import Key, Topic, cluster_key
-from sluice.api.reasons import Reason
 from sluice.engine.runtime.first_steps import DueObjects, NameClaims, connect_to_cluster, resolve_cluster
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.engine.runtime.steps import (
     AnyStep,
     DepartureReason,
     for_each,
-    list_unknown_conditions,
     notify_leaving,
     run_steps,
 )
@@ -31,7 +28,7 @@ from sluice.engine.topic.drift_scan import DriftScan
 from sluice.engine.topic.full_scan import TopicVerifier
 from sluice.engine.topic.observation import observe_topics
 from sluice.engine.topic.ownership import check_tenant, claim_names
-from sluice.engine.topic.retention_checks import RetentionWatcher, check_ceilings, list_unwatched_conditions
+from sluice.engine.topic.retention_checks import RetentionWatcher, check_ceilings
 from sluice.engine.topic.retention_classes import TopicClasses
 from sluice.engine.topic.schemas import SchemaCheck
 from sluice.engine.topic.status import refuse_invalid_specs, write_topic_status
@@ -87,10 +84,6 @@ class TopicReconciler:
     def lane(self, key: Key) -> str:
         """The Topic's work queue lane: one per cluster, and a second for deletions."""
         return self._claims.lane(key)
-
-    def list_unknown_conditions(self, topic: Topic, reason: Reason, why: str) -> list[Condition]:
-        """The Topic's measured conditions as ``Unknown``, after its reconciliation has failed."""
-        return [*list_unwatched_conditions(topic, reason), *list_unknown_conditions(self._steps, topic, reason, why)]
 
     async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
         """Reconcile the Topics of one cluster, and return an outcome or error for each key."""

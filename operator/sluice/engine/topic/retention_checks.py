@@ -12,14 +12,13 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.base import Condition, ConditionType
+from sluice.api.base import ConditionType
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
 from sluice.api.retention import KEEP, AppliedRetention
 from sluice.api.retention_status import RetentionWatch
 from sluice.engine.runtime.bulk import call_each, confirm_unchanged
-from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.holds import all_held_topics, read_held_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import Reports, StepReport
@@ -280,16 +279,6 @@ class RetentionWatcher:
             elif check.waits or current != cluster.generation:
                 notes[name] = "Sluice deletes no records until the pending retention change is applied or undone"
         return notes
-
-
-def list_unwatched_conditions(topic: Topic, reason: Reason) -> list[Condition]:
-    """The true retention conditions as ``Unknown``, if a Topic is refused for a name outside its tenant's."""
-    if reason is not Reason.OUTSIDE_TENANT:
-        return []
-    types = (ConditionType.KEPT_UNTIL_CONSUMED, ConditionType.FLOOR_KEPT, ConditionType.CEILING_KEPT)
-    true = {condition.type for condition in topic.status.conditions if condition.status == "True"}
-    why = "Sluice doesn't check the topic's records while the Topic uses names that spec.tenants doesn't allow"
-    return [make_condition(type_, None, reason, why) for type_ in types if type_.value in true]
 
 
 def unknown_reason_of(error: KafkaError) -> Reason:

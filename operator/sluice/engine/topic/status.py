@@ -118,7 +118,9 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
     watching = [report for report in reports if (report.again or report.conditions) and report.again != math.inf]
     again = min((report.again or WATCH_SECONDS for report in watching), default=None)
     if problem is not None:
-        raise problem_to_error(problem, again)
+        failure = problem_to_error(problem, again)
+        failure.keeps_measurements = True
+        raise failure
     return Outcome(requeue_after=REASSIGNMENT_SECONDS if moving else again)
 
 
@@ -139,7 +141,7 @@ def _list_warnings(topic: Topic, adopted: TopicDescription | None) -> str:
     return ". ".join(warnings)
 
 
-def problem_to_error(problem: Problem, again: float | None = None) -> Exception:
+def problem_to_error(problem: Problem, again: float | None = None) -> UserError | WaitingError:
     """The exception that reports a plan's problem; ``again``: seconds until a retry that is due in any case."""
     if problem.waiting:
         return WaitingError(problem.reason, problem.message, retry_after=min(CALM_SECONDS, again or CALM_SECONDS))

@@ -1765,6 +1765,18 @@ spec:
         description: The object's Ready condition hasn't been True for 15 minutes, or the operator hasn't reconciled the object
           for an hour. The operator normally reconciles every object at least every 15 minutes.
         runbook_url: https://docs.example/runbooks/SluiceObjectNotReady.md
+    - alert: SluiceCheckUnknown
+      expr: "max by (kind, namespace, name, type) (\n  sluice_object_condition_failing{\n    kind=~\"Topic|ConsumerGroup|Archive\"\
+        , status=\"Unknown\", type!~\"SchemaReady|SnapshotsTaken|Verified|Locked\",\n    reason!~\"Paused|ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded\"\
+        \n  }\n)\n  and on (kind, namespace, name) sluice_object_ready == 1\n"
+      for: 30m
+      labels:
+        severity: warning
+      annotations:
+        summary: Sluice can't check {{ $labels.type }} for {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}
+        description: The alerts that depend on this check can't fire. The message of the object's {{ $labels.type }} condition
+          explains the cause.
+        runbook_url: https://docs.example/runbooks/SluiceCheckUnknown.md
     - alert: SluiceRollStuck
       expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind=\"MessagingCluster\", reason=~\"Rolling|RollBlocked|Upgrad.*\"\
         } == 0\n  unless on (namespace, name)\n  label_replace(\n    time() - sluice_roll_progress_timestamp_seconds < 300\n\
@@ -2067,10 +2079,11 @@ spec:
         runbook_url: https://docs.example/runbooks/SluiceArchiveBehind.md
     - alert: SluiceArchiveIncomplete
       expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"Archive\", type=~\"\
-        AllTopicsArchived|WithoutGaps|Verified\", reason!~\"Progressing|RecordsMissedEarlier\"}\n)\nor\nmax by (kind, namespace,\
-        \ name, type, reason) (\n  sluice_object_condition_failing{kind=\"Archive\", type=\"AllTopicsArchived\", reason=\"\
-        Progressing\"}\n)\n  and on (namespace, name) count_over_time(\n    max by (namespace, name) (\n      sluice_object_condition_failing{kind=\"\
-        Archive\", type=\"AllTopicsArchived\", reason=\"Progressing\"}\n    )[6h:10m]\n  ) >= 34\n"
+        AllTopicsArchived|WithoutGaps|Verified\", reason!~\"Progressing|RecordsMissedEarlier\"}\n    unless sluice_object_condition_failing{type!=\"\
+        Verified\", status=\"Unknown\"}\n)\nor\nmax by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"\
+        Archive\", type=\"AllTopicsArchived\", reason=\"Progressing\"}\n)\n  and on (namespace, name) count_over_time(\n \
+        \   max by (namespace, name) (\n      sluice_object_condition_failing{kind=\"Archive\", type=\"AllTopicsArchived\"\
+        , reason=\"Progressing\"}\n    )[6h:10m]\n  ) >= 34\n"
       for: 15m
       labels:
         severity: warning
@@ -2092,7 +2105,7 @@ spec:
           again. This alert stops a day after the rotation.
         runbook_url: https://docs.example/runbooks/SluiceArchiveKeyRotated.md
     - alert: SluiceArchiveUnreadable
-      expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{kind="Archive", type="Readable"})
+      expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{kind="Archive", type="Readable", status="False"})
 
         '
       for: 15m

@@ -591,6 +591,33 @@ tests:
             value: 1
       - expr: count by (severity) (ALERTS{alertname="SluiceArchiveKeyRotated", alertstate="firing"})
         eval_time: 20m
+  - name: 'a check that Sluice can''t perform is reported once, and not as a finding'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="demo",name="blind",type="LagWithinObjective",status="Unknown",reason="LagUnknown"}'
+        values: '1x70'
+      - series: 'sluice_object_ready{kind="ConsumerGroup",namespace="demo",name="blind",reason="Ready"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="empty",type="WritersFit",status="Unknown",reason="NoEvidence"}'
+        values: '1x70'
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="empty",reason="Ready"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="away",type="Readable",status="Unknown",reason="KafkaUnreachable"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="away",type="WithoutGaps",status="Unknown",reason="KafkaUnreachable"}'
+        values: '1x70'
+      - series: 'sluice_object_ready{kind="Archive",namespace="demo",name="away",reason="KafkaUnreachable"}'
+        values: '0x70'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceCheckUnknown", alertstate="firing"})
+        eval_time: 25m
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing", name!=""})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{alertname="SluiceCheckUnknown", name="blind"}'
+            value: 1
+          - labels: '{alertname="SluiceObjectNotReady", name="away"}'
+            value: 1
   - name: 'an archive fails its test of reading, and its locks fall behind'
     interval: 1m
     input_series:

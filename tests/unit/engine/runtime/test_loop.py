@@ -275,7 +275,7 @@ async def test_only_conditions_that_report_a_problem_have_a_series_until_it_is_o
         (family,) = world.context.metrics.condition_failing.collect()
         return {(one.labels["type"], one.labels["status"], one.labels["reason"]) for one in family.samples}
 
-    well = [("Ready", "True", "Ready"), ("CeilingKept", "True", "Kept"), ("Slowed", "False", "NotNeeded")]
+    well = [("Ready", "True", "Ready"), ("SchemaReady", "True", "Ready"), ("Slowed", "False", "NotNeeded")]
     bad = [
         ("FloorKept", "False", "DeletedEarly"),
         ("KeptUntilConsumed", "Unknown", "LagUnknown"),

@@ -13,6 +13,7 @@ from sluice.api.base import ConditionType
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.conditions import merge_patch, problem_conditions
+from sluice.engine.runtime.measurements import MEASURED_CONDITIONS
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.handover.closure import describe_closure
@@ -78,10 +79,12 @@ class PrimaryAgreement:
         if status != before:
             fields["handover"] = merge_patch(before.manifest() if before else {}, status.manifest())
         archive, now = scan.archive, scan.context.clock()
-        problem = describe_closure(status.stage, status.message).problem
-        if problem is not None:
-            own = [condition for condition in archive.status.conditions if condition.type not in _OF_READY]
-            closed = problem_conditions(archive, now, problem, own=own)
+        closure = describe_closure(status.stage, status.message)
+        if closure.problem is not None:
+            # After a promotion, only the new primary's Archive checks the bucket.
+            dropped = (*_OF_READY, *MEASURED_CONDITIONS["Archive"]) if closure.is_demoted else _OF_READY
+            own = [condition for condition in archive.status.conditions if condition.type not in dropped]
+            closed = problem_conditions(archive, now, closure.problem, own=own)
             fields |= {"conditions": [each.manifest() for each in closed], "observedGeneration": archive.generation}
         await scan.store(fields)
         if before is None or (before.stage, before.stranded_partitions) != (status.stage, status.stranded_partitions):
