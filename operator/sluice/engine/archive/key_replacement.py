@@ -54,6 +54,7 @@ class ErasedRecordsStep(ReportingStep[Archive, ArchiveScan]):
         """The condition ``ErasuresComplete``, once the archive has an erased key."""
         if not scan.repository.catalog.amendments.erased:
             return {}
+        scan.require_writer_keys()
         try:
             await self._advance(scan)
             state = scan.archive.status.erasures or ArchiveErasures()
@@ -124,6 +125,8 @@ class LeakedKeysStep(ReportingStep[Archive, ArchiveScan]):
     async def run(self, scan: ArchiveScan, /) -> Reports:
         """The condition ``KeysReplaced``, once there was a request."""
         request, state = scan.archive.annotations.get(REPLACE_KEYS_ANNOTATION), scan.archive.status.key_replacement
+        if request or state is not None:
+            scan.require_writer_keys()
         if request and (state is None or (state.completion_time and state.request != request)):
             state = await _store_replacement(scan, await _begin_replacement(scan, request))
         if state is None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final
 
 from sluice.api.base import Condition
@@ -33,19 +33,39 @@ from sluice.engine.archive.writer import (
 )
 from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.bulk import collect_errors
-from sluice.engine.runtime.conditions import write_paused
+from sluice.engine.runtime.conditions import is_ready, write_paused
 from sluice.engine.runtime.deletion import finalize_resources
-from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.first_steps import DueObjects
+from sluice.engine.runtime.loop import explain_error
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.engine.runtime.steps import AnyStep, DepartureReason, list_unknown_conditions, notify_leaving, run_steps
 from sluice.kafka.errors import KafkaError
+from sluice.kube.errors import KubeError
 
 logger = logging.getLogger(__name__)
 
 _PASSING: Final = (Reason.BUCKET_UNREACHABLE, Reason.KEY_MANAGER_UNREACHABLE)
 _UNFIT: Final = (Reason.FOREIGN_BUCKET, Reason.ARCHIVE_DAMAGED, Reason.NEWER_FORMAT)
 """If the archive can't be opened for these reasons, a writer would take the names of objects that must be put back."""
+
+
+def _continue_without(step: Callable[[ArchiveScan], Awaitable[None]]) -> AnyStep[ArchiveScan]:
+    """Wrap a step that manages Jobs and Secrets, so that its failure doesn't stop expiry and object locks."""
+
+    async def run(scan: ArchiveScan) -> None:
+        try:
+            await step(scan)
+        except ChangedError:
+            raise
+        except (UserError, WaitingError) as error:
+            scan.failure = scan.failure or error
+        except KubeError as error:
+            if is_ready(scan.archive) and not error.is_refusal:
+                raise  # the loop reports a passing error only if it repeats
+            scan.failure = scan.failure or WaitingError(*explain_error(error), bucket.AGAIN_SECONDS)
+
+    return run
 
 
 class ArchiveReconciler:
@@ -65,7 +85,7 @@ class ArchiveReconciler:
             bucket.open_archive,
             follow_amendments,
             self._status.note_last_commit,
-            verify_archive,
+            _continue_without(verify_archive),
             follow_repairs,
             self._older_points,
             bucket.connect_archived_cluster,
@@ -80,13 +100,13 @@ class ArchiveReconciler:
             select_archived_topics,
             keep_ceilings,
             limit_archived_topics,
-            self._writers,
+            _continue_without(self._writers),
             self._handover.advance_switchover,
             root_rotation_summaries_audit.write_summaries,
             root_rotation_summaries_audit.audit_last_commit,
             ReadCheckStep(),
             ArchiveGaps(),
-            end_finished_rewrite,
+            _continue_without(end_finished_rewrite),
             vault_root_key.destroy_dropped_keys,
             ErasedRecordsStep(),
             LeakedKeysStep(),
@@ -138,6 +158,9 @@ class ArchiveReconciler:
             if ended := await run_steps(self._steps, scan):
                 return ended[key]
             await self._status.write(scan, self._steps)
+            if scan.failure is not None:
+                scan.failure.keeps_measurements = True
+                raise scan.failure
         except ArchiveError as error:
             reason, message = explain_archive_error(error)
             await self._spare_writer(scan, stop=reason in _UNFIT and scan.found is None)
@@ -145,7 +168,8 @@ class ArchiveReconciler:
             return failure(reason, message, bucket.AGAIN_SECONDS)
         except UserError as error:
             await self._spare_writer(scan, stop=False)
-            return UserError(error.reason, error.message, error.retry_after or bucket.AGAIN_SECONDS)
+            error.retry_after = error.retry_after or bucket.AGAIN_SECONDS
+            return error
         except (WaitingError, KafkaError) as error:
             return error
         return Outcome(bucket.AGAIN_SECONDS)
@@ -154,5 +178,5 @@ class ArchiveReconciler:
         """After a failed pass, let the writer go on with the keys that it has, or else stop it."""
         try:
             await (stop_writer(scan) if stop else self._writers.renew_credentials(scan.archive))
-        except (KafkaError, WaitingError) as error:
+        except (KafkaError, KubeError, WaitingError) as error:
             logger.warning("%s: can't change its writer's credentials now: %s", scan.archive.key, error)

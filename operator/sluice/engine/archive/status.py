@@ -15,6 +15,7 @@ from sluice.archive.store import DAY_MS
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.conditions import make_condition
+from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import AnyStep, DepartureReason, ReportingStep, Reports, StepReport
 from sluice.plan.archive.clock_skew import CommitSighting, note_sighting
@@ -29,6 +30,7 @@ from sluice.plan.archive.health import (
     read_time,
 )
 from sluice.plan.archive.open_transaction_delays import summarize_held_back
+from sluice.plan.problem import Problem
 from sluice.plan.times import format_time
 
 _EVERY: Final = timedelta(minutes=1)
@@ -125,11 +127,16 @@ class ArchiveStatusWriter:
             *(type_ for step in reporting for type_ in step.conditions),
         }
         own += [condition for condition in archive.status.conditions if condition.type not in renewed]
-        if reason is Reason.READY:
+        if scan.has_writer_keys:
+            fields |= selection.list_for_status()
+        if (failure := scan.failure) is not None:
+            problem = Problem(failure.reason, failure.message, waiting=isinstance(failure, WaitingError))
+            all_conditions = conditions.problem_conditions(archive, now, problem, own=own)
+        elif reason is Reason.READY:
             all_conditions = conditions.ready_conditions(archive, now, selection.describe(), own=own)
         else:
             all_conditions = conditions.reconciling_conditions(archive, now, reason, message, own=own)
-        fields |= {**selection.list_for_status(), "conditions": all_conditions}
+        fields["conditions"] = all_conditions
         await conditions.write_status(self._context, archive, archive.status.model_copy(update=fields))
 
 

@@ -7,8 +7,10 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sluice.api.objects import Archive
+from sluice.api.reasons import Reason
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.runtime.conditions import write_fields
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.first_steps import ClusterScan
 from sluice.journal.audit_entries import AuditEntry
 from sluice.plan.archive.amendments import NewTimeline
@@ -32,6 +34,9 @@ class ArchiveScan(ClusterScan[Archive]):
         timeline: set by `follow_timeline`. Steps after it run only while this Archive may write.
         selection: set by `select_archived_topics`.
         trouble: set by the writer's step.
+        has_writer_keys: the writer's Secret has the current keys, so that replaced keys may be destroyed.
+        has_writer: the writer's step has succeeded.
+        failure: the first error of a step that the others continue without.
         handover: set by `HandoverSteps.follow_outcome`, if a standby follows this cluster.
     """
 
@@ -43,6 +48,9 @@ class ArchiveScan(ClusterScan[Archive]):
     timeline: NewTimeline = field(init=False)
     selection: ArchiveSelection = field(init=False)
     trouble: WriterTrouble | None = None
+    has_writer_keys: bool = False
+    has_writer: bool = False
+    failure: UserError | WaitingError | None = None
     handover: Handover | None = None
     _stored: list[Archive] = field(default_factory=list, init=False)
     """The object as last stored. A `ReportingStep` gets a copy of the scan, which shares this list."""
@@ -58,6 +66,12 @@ class ArchiveScan(ClusterScan[Archive]):
         if self.found is None:
             raise RuntimeError("the archive isn't open yet")
         return self.found
+
+    def require_writer_keys(self) -> None:
+        """Raise `WaitingError` if the writer may still use keys that have been replaced."""
+        if not self.has_writer_keys:
+            message = "Sluice can't give the archive writer its current keys. See the Ready condition for the reason"
+            raise WaitingError(Reason.WORKERS_NOT_STARTED, message)
 
     async def store(self, fields: Mapping[str, Any]) -> None:
         """Write fields of the status at once, by their JSON names, if they differ. None removes one."""

@@ -173,6 +173,7 @@ class ArchiveWriters:
             await scan.store({"writerSince": format_time(self._context.clock())})
         with explain_refusals():
             await self._write_topics(scan, state, workers.objects)
+        scan.has_writer_keys = True
         await self._run_job(workers, await self._plan(scan, workers.objects, routes), state)
         delay = self._jobs.pods.explain_delay(
             scan.archive.key, scan.archive.created, has_other_cause=bool(state.failure)
@@ -180,6 +181,7 @@ class ArchiveWriters:
         scan.trouble = (
             WriterTrouble(Reason.WORKERS_NOT_STARTED, delay, self._context.clock()) if delay else state.failure
         )
+        scan.has_writer = True
 
     async def renew_credentials(self, archive: Archive) -> None:
         """Keep a running writer connected to Kafka while the operator can't open the archive."""

@@ -35,6 +35,7 @@ from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.retention import read_brokers
+from sluice.kube.errors import KubeError
 from sluice.plan.erasure import expiry, results
 from sluice.plan.erasure.archives import await_archives, is_awaiting_archives, list_hidden, list_readable
 from sluice.plan.erasure.key_copy_locations import merge_copies
@@ -144,7 +145,7 @@ class ErasureLifecycle:
         if self.erasure.status.result is None:
             await self._stop("its object was deleted")
         erasure = self.erasure
-        await delete_key(self.context, erasure)
+        await self._delete_key()
 
         async def undo(_: Sequence[Erasure]) -> Errors:
             if (result := erasure.status.result) is not None:
@@ -185,7 +186,7 @@ class ErasureLifecycle:
     async def _publish_result(self) -> None:
         if self.erasure.status.phase is not self.result.phase:
             self.progress.pop(self.erasure.key, None)
-            await delete_key(self.context, self.erasure)
+            await self._delete_key()
             await self._conclude(self.result)
             await self._report_result()
 
@@ -267,15 +268,29 @@ class ErasureLifecycle:
         await self._save(result=result, copies=copies, phase=None)
         return True
 
+    async def _delete_key(self) -> None:
+        """The certificate waits for the deletion of the key's Secret, but the topic's settings don't."""
+        try:
+            await delete_key(self.context, self.erasure)
+        except KubeError:
+            await self._restore_settings()
+            raise
+
+    async def _restore_settings(self) -> None:
+        erasure = self.erasure
+        if not erasure.status.former_settings:
+            return
+        cluster, admin = await self._connect()
+        await compaction_settings.restore_topic_settings(self.context, erasure, admin)
+        await self._save(former_settings=[])
+        for body in self.context.index.claiming(cluster.key, "Topic", [erasure.spec.topic]):
+            self.context.enqueue(key_of(body))  # its changes may have waited for the erasure
+
     async def _conclude(self, result: ErasureResult) -> None:
         """Restore the topic's settings, and write the result to the audit log as the erasure's certificate."""
         erasure = self.erasure
+        await self._restore_settings()
         cluster, admin = await self._connect()
-        if erasure.status.former_settings:
-            await compaction_settings.restore_topic_settings(self.context, erasure, admin)
-            await self._save(former_settings=[])
-            for body in self.context.index.claiming(cluster.key, "Topic", [erasure.spec.topic]):
-                self.context.enqueue(key_of(body))  # its changes may have waited for the erasure
         may_write = allows_namespace(cluster, erasure.namespace) and not is_read_only(cluster)
         if may_write or erasure.status.compaction is not None or list_hidden(erasure.status):
             self.certificates.note(cluster, erasure, result)

@@ -12,6 +12,7 @@ from sluice.api.objects import key_of
 from sluice.engine.runtime.bulk import cluster_key_of, get_readable
 from sluice.engine.runtime.index import Body
 from sluice.engine.runtime.reconciler import Context
+from sluice.kube.errors import KubeError
 from sluice.manifests.hold_policy import API_VERSION, KIND, hold_policy
 from sluice.plan.hold.deletion_guard import find_hold_protected, find_protected
 from sluice.plan.hold.release import find_hold_end
@@ -27,8 +28,18 @@ class DeletionPolicyGuard:
         self._context = context
         self._writing = asyncio.Lock()
 
-    async def sync(self) -> None:
-        """Write the admission policy if it differs, or delete it if nothing is held or protected."""
+    async def sync(self) -> KubeError | None:
+        """Write the admission policy if it differs, or delete it if nothing is held or protected.
+
+        Returns Kubernetes' error instead of raising it, because Kafka can keep records without this policy.
+        """
+        try:
+            await self._write_policy()
+        except KubeError as error:
+            return error
+        return None
+
+    async def _write_policy(self) -> None:
         settings, kube = self._context.settings, self._context.kube
         name = f"{settings.webhook_configuration or settings.lease}{_SUFFIX}"  # as the chart's binding names it
         async with self._writing:  # holds of another cluster may have changed since they were read

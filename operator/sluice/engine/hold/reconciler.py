@@ -18,16 +18,17 @@ from sluice.engine.hold.observation import HoldObservation, first_offsets, obser
 from sluice.engine.hold.refusal import find_hold_refusal
 from sluice.engine.hold.status import report_hold, report_hold_end, write_hold_memory
 from sluice.engine.runtime.audited_holds import read_holds_in_force, read_previous_policies
-from sluice.engine.runtime.bulk import call_each, cluster_key_of, get_readable
+from sluice.engine.runtime.bulk import call_each, cluster_key_of, collect_errors, get_readable
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.deletion import Errors, finalize_resources
-from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.errors import ChangedError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.holds import hold_acls_in
 from sluice.engine.runtime.index import Body, IndexChange
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.kube.errors import KubeError
 from sluice.plan.external_kafka_capabilities import explain_ignored_acls
 from sluice.plan.hold.deletion_guard import POLICY, protection_of
 from sluice.plan.hold.held_topics import held_topic_names
@@ -77,33 +78,33 @@ class RetentionHoldReconciler:
 
     async def reconcile(self, keys: Sequence[Key]) -> Results:
         """Enforce or end these RetentionHolds of one cluster, and return the outcome or error of each."""
-        holds = await self._read_due(keys)
+        holds: list[RetentionHold] = [hold for key in keys if (hold := get_readable(self._context, key)) is not None]
+        results = await self._forget([key for key in keys if self._context.index.get(key) is None])
         if not holds:
-            return {}
+            return results
         cluster = cluster_key_of(self._context.index.get(holds[0].key) or {})
         body = self._context.index.get(cluster)
-        if says_read_only(body):
-            await self._policy_guard.sync()  # nothing below gets that far
+        if says_read_only(body) and (error := await self._policy_guard.sync()):  # nothing below gets that far
+            raise error
         orphaned, now = body is None or "deletionTimestamp" in body["metadata"], self._context.clock()
         leaving = {hold.key for hold in holds if hold.deleting and (orphaned or find_hold_end(hold, now))}
-        results = await self._finalize(cluster, [hold for hold in holds if hold.key in leaving])
+        results |= await self._finalize(cluster, [hold for hold in holds if hold.key in leaving])
         return results | await self._enforce(cluster, [hold.key for hold in holds if hold.key not in leaving])
 
-    async def _read_due(self, keys: Sequence[Key]) -> list[RetentionHold]:
-        holds: list[RetentionHold] = []
-        for key in keys:
-            if (hold := get_readable(self._context, key)) is not None:
-                holds.append(hold)
-            elif self._context.index.get(key) is None:
-                self._lanes.pop(key, None)
-                await self._policy_guard.sync()  # its cluster may be gone, or its finalizer was removed by hand
-        return holds
+    async def _forget(self, gone: Sequence[Key]) -> Results:
+        """Update the policy after holds have vanished: their cluster may be gone, or their finalizer was removed."""
+        for key in gone:
+            self._lanes.pop(key, None)
+        error = await self._policy_guard.sync() if gone else None
+        return {} if error is None else dict.fromkeys(gone, error)
 
     async def _finalize(self, cluster: Key, leaving: Sequence[RetentionHold]) -> Results:
         """Free the topics of holds that are being deleted. Without Sluice's finalizer there is nothing to undo."""
 
-        async def free(_: Sequence[RetentionHold]) -> Errors:
-            return (await self._sync(cluster)).unrecorded
+        async def free(holds: Sequence[RetentionHold]) -> Errors:
+            synced = await self._sync(cluster)
+            errors = synced.unrecorded | synced.failed
+            return {hold.key: errors[hold.key] for hold in holds if hold.key in errors}
 
         if not (going := [hold for hold in leaving if finalizer_of(self.kind) in hold.finalizers]):
             return {}
@@ -123,7 +124,6 @@ class RetentionHoldReconciler:
         if is_read_only(cluster):
             changes = ["apply, monitor and end the RetentionHolds of this cluster"]
             raise WaitingError(Reason.READ_ONLY, describe_pending_changes(changes), retry_after=_RETRY_SECONDS)
-        await self._policy_guard.sync()
         sync = HoldSync(self._context, cluster, admin, self._policy_guard, self._why_no_acls)
         await sync.run()
         return sync
@@ -139,6 +139,9 @@ class HoldSync:
         refused: new holds that are refused, and why.
         unrecorded: holds that are over, but stay, since the audit log can't be written, Kafka hides a topic, or a
             hold without an object has one of their topics.
+        failed: holds whose status can't be written, or one of whose topics can't be changed. The others continue.
+        unchangeable: the topics whose ``cleanup.policy`` Kafka has refused to change.
+        policy_error: the reason why the admission policy isn't up to date.
         in_force: the topics of each active hold by the audit log; None until an ending hold needs them.
     """
 
@@ -153,10 +156,14 @@ class HoldSync:
     checked: set[str] = field(default_factory=set)
     refused: Errors = field(default_factory=dict)
     unrecorded: Errors = field(default_factory=dict)
+    failed: Errors = field(default_factory=dict)
+    unchangeable: set[str] = field(default_factory=set)
+    policy_error: KubeError | None = None
     in_force: Mapping[str, Sequence[str]] | None = None
 
     async def run(self) -> None:
         """Repeat the steps until nothing is left to change. Each change is in a hold's status before it is in Kafka."""
+        self.policy_error = await self.policy_guard.sync()
         for _ in range(_ROUNDS):
             self.holds, self.now = self._list_holds(), self.context.clock()
             await self._observe()
@@ -177,19 +184,21 @@ class HoldSync:
 
     async def report(self, key: Key, starts: Mapping[str, int]) -> Outcome:
         """Write a hold's status after `run`; ``starts`` has the sum of each topic's first offsets."""
-        if (error := self.refused.get(key) or self.unrecorded.get(key)) is not None:
+        if (error := self.refused.get(key) or self.unrecorded.get(key) or self.failed.get(key)) is not None:
             raise error
         hold = next((hold for hold in self.holds if hold.key == key), None)
         if hold is None:
             return Outcome()
         if (end := find_hold_end(hold, self.now)) is not None:
+            if self.policy_error is not None:
+                raise self.policy_error
             others = {topic.name for other in self.holds for topic in other.status.topics}
             return await report_hold_end(self.context, hold, end, others)
         if (hidden := self.observed.error_of(hold.spec.topics)) is not None:
             raise hidden
         if hold.status.held_since is None:
             await audit_hold_start(self.context, self.cluster, self.admin, hold)
-        return await report_hold(self.context, self.cluster.key, hold, self.observed, starts)
+        return await report_hold(self.context, self.cluster.key, hold, self.observed, starts, self.policy_error)
 
     async def _observe(self) -> None:
         cluster, names = self.cluster, {name for hold in self.holds for name in hold.spec.topics}
@@ -212,12 +221,16 @@ class HoldSync:
         if not restored.is_complete:  # held records may be missing, and the hold's status has to say so
             return False
         moved = [hold for hold in self.holds if any(restored.is_former(t.topic_id or "") for t in hold.status.topics)]
-        for hold in moved:
+        moved = [hold for hold in moved if hold.key not in self.failed]
+
+        async def write_ids(hold: RetentionHold) -> None:
             topics = [
                 {**topic.manifest(), "topicId": topic.topic_id and restored.current_id(topic.topic_id)}
                 for topic in hold.status.topics
             ]
             await write_fields(self.context, hold, {"topics": topics, "firstOffsets": None})
+
+        self.failed |= await collect_errors(moved, write_ids)
         return bool(moved)
 
     async def _refuse_new_holds(self) -> None:
@@ -226,7 +239,11 @@ class HoldSync:
             if hold.status.topics or hold.uid in self.checked or find_hold_end(hold, self.now) is not None:
                 continue
             self.checked.add(hold.uid)
-            error = await find_hold_refusal(self.context, hold, self.cluster, self.admin, self.observed)
+            try:
+                error = await find_hold_refusal(self.context, hold, self.cluster, self.admin, self.observed)
+            except (KafkaRefusedError, KubeError) as failure:
+                self.refused[hold.key] = failure
+                continue
             if error is not None:
                 self.refused[hold.key] = error
             elif self.why_no_acls.pop(self.cluster.key, None) is not None:  # Sluice may have become a super user since
@@ -268,20 +285,26 @@ class HoldSync:
         """Decide the next changes. Unparsable holds keep their topics: a later release may have written them."""
         unreadable = (body for body in self._bodies() if get_readable(self.context, key_of(body)) is None)
         states = [self._state_of(hold) for hold in self.holds]
-        return next_hold_step(states, self.observed.facts, held_topic_names(unreadable))
+        facts = replace(self.observed.facts, unchangeable=frozenset(self.unchangeable))
+        return next_hold_step(states, facts, held_topic_names(unreadable))
 
     def _state_of(self, hold: RetentionHold) -> HoldState:
         over = hold.key not in self.unrecorded and find_hold_end(hold, self.now) is not None
         topics = frozenset[str]() if over or hold.key in self.refused else frozenset(hold.spec.topics)
         memory = HoldMemory({topic.name: topic for topic in hold.status.topics}, frozenset(hold.status.cluster_denied))
+        if hold.key in self.failed:
+            return HoldState(hold.key, topics.intersection(memory.topics), memory, is_frozen=True)
         return HoldState(hold.key, topics, memory)
 
     async def _write_memories(self, memories: Mapping[Key, HoldMemory]) -> None:
         for key, memory in memories.items():
             if (hold := get_readable(self.context, key)) is not None:
-                await write_hold_memory(self.context, self.cluster.key, hold, memory)
+                try:
+                    await write_hold_memory(self.context, self.cluster.key, hold, memory)
+                except (ChangedError, KubeError) as error:
+                    self.failed[key] = error
         if memories:
-            await self.policy_guard.sync()
+            self.policy_error = await self.policy_guard.sync()
 
     async def _change_acls(self, deny: Sequence[AclBinding], allow: Sequence[AclBinding]) -> None:
         if deny:
@@ -299,8 +322,13 @@ class HoldSync:
             if value == "":
                 self._warn_of_repair(name)
         changes = {name: {CLEANUP_POLICY: value} for name, value in policies.items()}
-        for error in (await self.admin.alter_topic_configs(changes)).values():
-            if error is not None:
+        for name, error in (await self.admin.alter_topic_configs(changes)).items():
+            if isinstance(error, KafkaRefusedError):
+                self.unchangeable.add(name)
+                for hold in self.holds:
+                    if any(topic.name == name for topic in hold.status.topics):
+                        self.failed[hold.key] = error
+            elif error is not None:
                 raise error
 
     def _warn_of_repair(self, name: str) -> None:

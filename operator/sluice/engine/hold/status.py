@@ -12,13 +12,15 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.finalizers import add_finalizer, remove_finalizer
+from sluice.engine.runtime.loop import explain_error
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.tenants import find_tenant_error
+from sluice.kube.errors import KubeError
 from sluice.plan.hold.messages import describe_active_hold, describe_hold_damage, describe_hold_end
 from sluice.plan.hold.refusal import NOTHING_HELD, explain_refused_hold
 from sluice.plan.hold.release import HoldEnd, hold_time_left
 from sluice.plan.hold.steps import HoldMemory
-from sluice.plan.text import name_items
+from sluice.plan.text import join_sentences, name_items
 from sluice.plan.window.lookup import window_ends
 
 CHECK_SECONDS: Final = 30.0
@@ -41,7 +43,12 @@ async def write_hold_memory(context: Context, cluster: Key, hold: RetentionHold,
 
 
 async def report_hold(
-    context: Context, cluster: Key, hold: RetentionHold, observed: HoldObservation, first_offsets: Mapping[str, int]
+    context: Context,
+    cluster: Key,
+    hold: RetentionHold,
+    observed: HoldObservation,
+    first_offsets: Mapping[str, int],
+    policy_error: KubeError | None,
 ) -> Outcome:
     """Write the status of an active hold: how it is enforced, any records lost, and what its end will delete."""
     now, facts = context.clock(), observed.facts
@@ -59,6 +66,10 @@ async def report_hold(
         new_conditions = conditions.stalled_conditions(hold, now, Reason.HOLD_BROKEN, f"{lost}. {message}")
         if all(condition.reason != Reason.HOLD_BROKEN.value for condition in hold.status.conditions):
             context.events.publish(hold, "Warning", Reason.HOLD_BROKEN, lost)
+    elif policy_error is not None:
+        reason, why = explain_error(policy_error)
+        unprotected = f"the cluster and its namespace may not be protected against deletion, because {why}"
+        new_conditions = conditions.reconciling_conditions(hold, now, reason, join_sentences([unprotected, message]))
     else:
         reason = Reason.ENFORCED if all(map(facts.enforces, hold.spec.topics)) else Reason.WATCHED
         new_conditions = conditions.ready_conditions(hold, now, message, reason=reason)

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Final, TypeVar
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import AnyResource, InvalidSpecError, Key
+from sluice.api.objects import AnyResource, InvalidSpecError, Key, parse
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context
@@ -94,6 +94,15 @@ def get_readable(context: Context, key: Key) -> AnyResource | None:
     """The cached object, parsed; None if it doesn't exist or its spec is invalid (the loop reports that)."""
     try:
         return context.index.resource(key)
+    except InvalidSpecError:
+        return None
+
+
+def get_readable_parts(context: Context, key: Key) -> AnyResource | None:
+    """The parts of a cached object that suffice to undo its work; None if it is gone, or has no readable cluster."""
+    body = context.index.get(key)
+    try:
+        return None if body is None else parse(body, to_stop=True)
     except InvalidSpecError:
         return None
 

@@ -16,6 +16,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import Reports
 from sluice.engine.topic.observation import find_ever_written
 from sluice.engine.topic.step_values import TopicScan
+from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.restored_topics import NOT_RESTORED
@@ -64,15 +65,19 @@ async def find_inherited_floors(
     return inherited_floors(having, topic.id, await context.restores.read(cluster) if has_other_id else NOT_RESTORED)
 
 
-async def find_restored_topics(scan: TopicScan) -> None:
+async def find_restored_topics(scan: TopicScan) -> Reports:
     """Step: find the Topics whose statuses have the ids that their topics had before a restore from an archive."""
     changed = {
         topic.key: (topic.status.topic_id, found.id)
         for topic in scan.resources
         if (found := scan.observed[topic.key].topic) and topic.status.topic_id and topic.status.topic_id != found.id
     }
-    restored = await scan.context.restores.read(scan.cluster.key) if changed else NOT_RESTORED
+    try:
+        restored = await scan.context.restores.read(scan.cluster.key) if changed else NOT_RESTORED
+    except (KafkaError, WaitingError) as error:  # the other topics don't depend on the record of a restore
+        return dict.fromkeys(changed, error)
     scan.restored = {key for key, (before, now) in changed.items() if restored.current_id(before) == now}
+    return {}
 
 
 async def add_floors_and_windows(scan: TopicScan) -> Reports:
@@ -94,7 +99,11 @@ async def add_floors_and_windows(scan: TopicScan) -> Reports:
         former = []
         if description is not None and written.get(description.name) is not False:
             is_same = description.id == (topic.status.topic_id or "") or topic.key in scan.restored
-            inherited = await find_inherited_floors(context, cluster.key, description, windows)
+            try:
+                inherited = await find_inherited_floors(context, cluster.key, description, windows)
+            except (KafkaError, WaitingError) as failure:
+                errors[topic.key] = failure
+                continue
             former = [*(topic.status.floors if is_same else ()), *inherited]
         floors, window = floors_of(topic, cluster.spec, former, now), window_of(topic, cluster.spec)
         refusals = (explain_remote_deletion(topic.spec, floor.class_, floor.at_least) for floor in floors)

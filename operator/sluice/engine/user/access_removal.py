@@ -16,12 +16,13 @@ from sluice.api.objects import Cluster, InvalidSpecError, Key, User, cluster_key
 from sluice.api.reasons import Reason
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, call_each, get_readable
+from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, call_each, get_readable, get_readable_parts
 from sluice.engine.runtime.errors import ChangedError, ClusterRefusesNamespaceError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.engine.user.acls_and_quotas import (
+    allowed_acls,
     apply_acl_changes,
     observe_users,
     release_subjects,
@@ -30,16 +31,19 @@ from sluice.engine.user.acls_and_quotas import (
 from sluice.engine.user.deletion import delete_principal, secrets_of
 from sluice.engine.user.revocation import UserRevocation
 from sluice.engine.user.secret import disown_secret
+from sluice.engine.user.step_values import UserScan
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.principal_names import own_names
+from sluice.kube.errors import KubeError
+from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import allows_namespace, find_owners
 from sluice.plan.read_only import is_read_only
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls
 from sluice.plan.user import rotation, tokens
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, acl_changes, gives_up_rights, principal, user_name
 from sluice.plan.user.adoption import PrincipalOrigin, origin_by_status
-from sluice.plan.user.external_rotation import allowing_acls, principals_of
+from sluice.plan.user.external_rotation import acls_for, allowing_acls, principals_of
 
 logger = logging.getLogger(__name__)
 
@@ -57,7 +61,7 @@ class AccessRemoval:
 
     async def remove_due(self, keys: Sequence[Key]) -> dict[Key, Exception]:
         """Remove forbidden access. Returns errors of Users in disallowed namespaces, which need no further steps."""
-        found = [self._read(key) async for key in iterate_cooperatively(keys, PLANNED_AT_ONCE)]
+        found = [get_readable_parts(self._context, key) async for key in iterate_cooperatively(keys, PLANNED_AT_ONCE)]
         users = [user for user in found if user is not None and not user.deleting]
         cluster = (
             get_readable(self._context, cluster_key(users[0].spec.cluster_ref, users[0].namespace)) if users else None
@@ -89,7 +93,8 @@ class AccessRemoval:
         unapplied = [
             key
             for key in {*self._failed, *self._revocations}
-            if isinstance(results[key], Exception) or ((user := self._read(key)) is not None and user.paused)
+            if isinstance(results[key], Exception)
+            or ((user := get_readable_parts(self._context, key)) is not None and user.paused)
         ]
 
         async def report_one(key: Key) -> Outcome | Exception:
@@ -98,14 +103,6 @@ class AccessRemoval:
             return await self._revocations[key].report(results[key])
 
         return dict(zip(unapplied, await call_each(unapplied, report_one), strict=True))
-
-    def _read(self, key: Key) -> User | None:
-        """Parse the readable parts of a User; None if it is gone, or doesn't even name its cluster."""
-        body = self._context.index.get(key)
-        try:
-            return None if body is None else parse(body, to_stop=True)
-        except InvalidSpecError:
-            return None
 
     def _note_failures(self, users: Sequence[User], answers: Sequence[object]) -> None:
         self._failed |= {user.key: err for user, err in zip(users, answers, strict=True) if isinstance(err, Exception)}
@@ -138,7 +135,7 @@ class AccessRemoval:
                 self._revocations[user.key] = await UserRevocation.begin(
                     self._context, cluster, admin, user, state, asked
                 )
-                user = self._read(user.key) or user
+                user = get_readable_parts(self._context, user.key) or user
                 state = (await observe_users(admin, [user], cluster))[user.key]
             await self._release_subject(cluster, admin, user)
             await self._narrow_rights(cluster, tenancy, admin, user, state)
@@ -187,6 +184,24 @@ class AccessRemoval:
         self._context.events.publish(user, "Warning", Reason.OUTSIDE_TENANT, message)
 
 
+async def remove_dropped_acls(scan: UserScan, user: User) -> None:
+    """Delete the Allow ACLs that were removed from the spec of a User that can't be applied, such as for its Secret.
+
+    A principal that would also get new ACLs keeps the old ones, because clients may need either.
+    """
+    cluster = scan.cluster
+    if is_read_only(cluster) or origin_by_status(user, cluster, scan.cluster_id) is not PrincipalOrigin.SLUICE:
+        return
+    dropped: set[AclBinding] = set()
+    for login, state in principals_of(user, scan.observed[user.key]).items():
+        wanted = acls_for(allowed_acls(cluster, user), login)
+        if wanted.issubset(state.acls or ()):
+            dropped |= set(allowing_acls(state)) - wanted
+    if dropped:
+        await read_fresh(scan.context, user)
+        await apply_acl_changes(scan.admin, acl_changes(set(), dropped))
+
+
 def _revocation_due(cluster: Cluster, user: User) -> str | None:
     return None if rotation.explain_unrotatable(user, cluster) else rotation.revocation_due(user)
 
@@ -221,6 +236,8 @@ async def withdraw_access(context: Context, refused: Sequence[User]) -> dict[Key
         observed = await observe_users(admin, having, cluster)
     except (KafkaError, WaitingError) as error:
         return answers | {user.key: _describe_failed_withdrawal(key, user, error) for user in having}
+    except KubeError as error:  # the revocations of other Users don't depend on that request
+        return answers | {user.key: error for user in having}
     results = await call_each(having, lambda user: _withdraw(context, cluster, admin, user, observed[user.key]))
     for user, result in zip(having, results, strict=True):
         if isinstance(result, (KafkaError, WaitingError)):

@@ -20,7 +20,7 @@ from sluice.api.objects import Body, Cluster, Key, User, cluster_key, find_condi
 from sluice.api.reasons import Reason
 from sluice.api.user import Quotas, UserStatus
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.bulk import call_each, get_readable
+from sluice.engine.runtime.bulk import call_each, get_readable, get_readable_parts
 from sluice.engine.runtime.deletion import LAST_TRY_SECONDS
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer
@@ -135,7 +135,7 @@ class UserThrottle:
                 seconds = user_quota.next_quota_check(*decided, self._context.clock())
                 changed[key] = Outcome(min(seconds, result.requeue_after or seconds))
             elif "slowed" in ((self._context.index.get(key) or {}).get("status") or {}):
-                user = get_readable(self._context, key)
+                user = get_readable_parts(self._context, key)
                 left += [user] if user is not None and not user.deleting else []
         for user, answer in zip(left, await call_each(left, self._release), strict=True):
             if answer is not True:

@@ -11,7 +11,8 @@ from sluice.api.objects import Cluster, Key, User
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.errors import ClusterNotReadyError, UserError, WaitingError
+from sluice.engine.runtime.bulk import call_each
+from sluice.engine.runtime.errors import ChangedError, ClusterNotReadyError, UserError, WaitingError
 from sluice.engine.runtime.first_steps import (
     DueObjects,
     NameClaims,
@@ -23,7 +24,7 @@ from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.engine.runtime.steps import AnyStep, Scan, for_each, run_steps
 from sluice.engine.runtime.tenants import body_of
-from sluice.engine.user.access_removal import AccessRemoval
+from sluice.engine.user.access_removal import AccessRemoval, remove_dropped_acls
 from sluice.engine.user.acl_lockout import OpenAccess
 from sluice.engine.user.acls_and_quotas import all_acls, observe_users, require_for_spec
 from sluice.engine.user.adoption import find_origin
@@ -49,6 +50,7 @@ from sluice.engine.user.tokens import end_former_tokens, give_token_subject
 from sluice.engine.user.user_provided_password import REREAD_SECONDS, read_own_password
 from sluice.journal.restore_record import RestoreRecords, RestoreStage
 from sluice.kafka.principal_names import own_names
+from sluice.kube.errors import KubeError
 from sluice.plan.cluster.listeners import listener_problem
 from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy, explain_refused_external
@@ -138,13 +140,26 @@ class UserReconciler:
         results: Results = {**dict.fromkeys(keys, Outcome()), **due.unreadable}
         results |= await finalize_users(context, due.finalizing)
         results |= await run_steps([for_each(_write_paused)], Scan(context, due.paused))
+        # A shared request that fails must not keep revocations from being confirmed, or quotas from being restored.
+        [applied] = await call_each([due.live], self._apply_all)
+        if isinstance(applied, Exception):
+            return results | {user.key: applied for user in due.live}
+        return results | applied
+
+    async def _apply_all(self, users: Sequence[User]) -> Results:
         with cache_cluster_secrets():
-            return results | await run_steps(self._shared_steps(), UserScan(context, due.live, self._open_access))
+            return await run_steps(self._shared_steps(), UserScan(self._context, users, self._open_access))
 
     async def _apply_spec(self, scan: UserScan, user: User) -> Outcome | Exception:
         self._context.clusters.resolve(user.spec.cluster_ref, user.namespace)  # the namespace may be refused by now
         work = UserWork(self._context, [user], scan, scan.observed[user.key])
-        return (await run_steps(self._own_steps(), work))[user.key]
+        try:
+            return (await run_steps(self._own_steps(), work))[user.key]
+        except ChangedError:
+            raise
+        except (KubeError, UserError, WaitingError):
+            await remove_dropped_acls(scan, user)
+            raise
 
     async def _read_secret(self, work: UserWork) -> None:
         external = has_external_credentials(work.user.spec)

@@ -35,11 +35,17 @@ class HoldMemory:
 
 @dataclass(frozen=True)
 class HoldState:
-    """A RetentionHold as input of `next_hold_step`. ``topics`` is empty if the hold is over or refused."""
+    """A RetentionHold as input of `next_hold_step`.
+
+    Attributes:
+        topics: empty if the hold is over or refused.
+        is_frozen: its memory has to remain as it is. Such a hold has only topics that it remembers.
+    """
 
     key: Key
     topics: frozenset[str]
     memory: HoldMemory
+    is_frozen: bool = False
 
 
 @dataclass(frozen=True)
@@ -53,6 +59,7 @@ class HoldFacts:
         known: Deny ACLs for ``User:*`` that any broker knows.
         rules_allowed: whether such ACLs can be created, and be removed again.
         unruled: topics without any ACL, where a first ACL could lock out all clients.
+        unchangeable: topics whose ``cleanup.policy`` Kafka has refused to change. They keep their ACLs.
         inherited: on a promoted standby, the ``cleanup.policy`` that topics had before the previous primary held them.
     """
 
@@ -63,6 +70,7 @@ class HoldFacts:
     rules_allowed: bool = True
     unruled: frozenset[str] = frozenset()
     inherited: Mapping[str, str] = field(default_factory=dict)
+    unchangeable: frozenset[str] = frozenset()
 
     def enforces(self, name: str) -> bool:
         """Whether ACLs can make Kafka itself enforce a hold on this topic."""
@@ -89,7 +97,7 @@ def next_hold_step(holds: Sequence[HoldState], facts: HoldFacts, kept: Collectio
 
     ``kept`` are the topics of holds that only another release can parse. They stay held, whichever holds end.
     """
-    wanted = frozenset(kept).union(*(hold.topics for hold in holds))
+    wanted = frozenset(kept).union(facts.unchangeable, *(hold.topics for hold in holds))
     return _step_to_hold(holds, facts, wanted) or _step_to_free(holds, facts, wanted)
 
 
@@ -100,7 +108,8 @@ def _step_to_hold(holds: Sequence[HoldState], facts: HoldFacts, wanted: Collecti
     for some in (rules & cluster_deny_acls([TRIAL]), rules):
         if missing := some - facts.denied:
             return HoldStep(deny=sorted(missing))
-    config = {name: "" for name in sorted(wanted) if name in facts.topics and not has_empty_policy(facts.config[name])}
+    changeable = sorted((facts.topics.keys() & wanted) - facts.unchangeable)
+    config = {name: "" for name in changeable if not has_empty_policy(facts.config[name])}
     return HoldStep(config=config) if config else None
 
 
@@ -134,7 +143,7 @@ def _memory_to_hold(hold: HoldState, holds: Iterable[HoldState], facts: HoldFact
     that no hold remembers, are somebody else's: they stay at the end. But if a topic has everything that a hold sets,
     its hold has lost its status, as in a restore from a backup.
     """
-    if not hold.topics:
+    if not hold.topics or hold.is_frozen:
         return hold.memory
     memories = [hold.memory, *(other.memory for other in holds)]
     ours = set[AclBinding]().union(*(memory.rules for memory in memories))
@@ -189,6 +198,8 @@ def _update_held_topic(
 
 def _memory_once_free(hold: HoldState, facts: HoldFacts) -> HoldMemory:
     """The state that the hold must still record, once everything that it no longer keeps is cleaned up."""
+    if hold.is_frozen:
+        return hold.memory
     if not hold.topics:
         return HoldMemory()
     topics = {name: topic for name, topic in hold.memory.topics.items() if name in hold.topics}

@@ -66,7 +66,7 @@ class HandoverSteps:
 
     async def advance_switchover(self, scan: ArchiveScan) -> Reports | None:
         """Step: report to the standbys, and close the cluster for a switchover. It needs a running writer."""
-        if scan.handover is None:
+        if scan.handover is None or not scan.has_writer:
             return None
         key, agreement = scan.archive.key, PrimaryAgreement(scan, scan.timeline.number, scan.handover)
         try:

@@ -1,0 +1,82 @@
+"""A problem of one hold, of one topic or of the admission policy doesn't stop the other holds."""
+
+from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.reconciler import Outcome
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.kube.errors import KubeError
+from sluice.plan.hold.deny_acls import topic_deny_acls
+from tests.unit.engine.hold.test_reconciler import closed, held, no_pauses, policy, release, world
+from tests.unit.engine.world import refuse_writes
+
+__all__ = ["no_pauses", "world"]
+
+
+def refuse_policy_of(monkeypatch, refused):
+    alter = KafkaAdmin.alter_topic_configs
+
+    async def alter_others(admin, changes, **options):
+        errors = await alter(admin, {name: keys for name, keys in changes.items() if name != refused}, **options)
+        if refused in changes:
+            errors[refused] = KafkaRefusedError(Reason.KAFKA_REFUSED, "a policy forbids it", code="POLICY_VIOLATION")
+        return errors
+
+    monkeypatch.setattr(KafkaAdmin, "alter_topic_configs", alter_others)
+
+
+async def test_records_are_held_although_kubernetes_rejects_the_admission_policy(world):
+    guard = Key("ValidatingAdmissionPolicy", "", "sluice-operator-held")
+    refuse_writes(world.kubernetes, guard, 403, "Forbidden", "no new policies")
+    key = held(world)
+    await world.settle(key)
+    assert policy(world) == ""
+    assert topic_deny_acls("orders") <= world.acls
+    assert world.condition(key) == ("False", "InternalError")
+    assert "may not be protected against deletion" in world.message(key)
+    world.kubernetes.before_write = None
+    await world.settle(key)
+    assert world.condition(key) == ("True", "Enforced")
+    assert closed(world)
+
+
+async def test_a_hold_whose_status_can_not_be_written_stops_no_other(world):
+    stuck = held(world, "stuck")
+    other = held(world, "other", ("plain",))
+    refuse_writes(world.kubernetes, stuck, 403, "Forbidden", "not this object")
+    results = await world.reconcile(stuck, other)
+    assert isinstance(results[stuck], KubeError)
+    assert isinstance(results[other], Outcome)
+    assert policy(world, "plain") == ""
+    assert policy(world) == "compact,delete"  # nothing could record that value
+
+
+async def test_a_topic_that_kafka_does_not_free_keeps_its_hold_and_stops_no_other(world, monkeypatch):
+    stuck = held(world, "stuck")
+    other = held(world, "other", ("plain",))
+    await world.settle(stuck, other)
+    release(world, stuck)
+    release(world, other)
+    world.delete(stuck)
+    with monkeypatch.context() as patches:
+        refuse_policy_of(patches, "orders")
+        results = await world.reconcile(stuck, other)
+    assert isinstance(results[stuck], KafkaRefusedError)
+    assert policy(world, "plain") is None
+    assert topic_deny_acls("plain").isdisjoint(world.acls)
+    assert topic_deny_acls("orders") <= world.acls
+    await world.settle(stuck)
+    assert policy(world) == "compact,delete"
+    assert not world.acls
+    assert not world.exists(stuck)
+
+
+async def test_a_topic_that_kafka_does_not_hold_stops_no_other_hold(world, monkeypatch):
+    stuck = held(world, "stuck")
+    other = held(world, "other", ("plain",))
+    await world.settle(stuck)
+    world.kafka.topics["orders"].config["cleanup.policy"] = "delete"
+    refuse_policy_of(monkeypatch, "orders")
+    results = await world.reconcile(stuck, other)
+    assert isinstance(results[stuck], KafkaRefusedError)
+    assert world.condition(other) == ("True", "Enforced")
