@@ -188,6 +188,23 @@ groups:
             {{ $value | humanizePercentage }} of the disk is free. The disk is either nearly full, or will be full
             within three days at the rate of the last few hours. A broker stops when its disk is full.
           runbook_url: docs/runbooks/SluiceDiskFilling.md
+      # Each broker has a window of its own, so that a rolling restart doesn't add up to an alert.
+      - alert: SluiceDiskNotMeasured
+        expr: |
+          count by (namespace, cluster) (
+            max by (namespace, cluster, broker) (max_over_time(sluice_disk_measured[15m])) == 0
+            and on (namespace, cluster, broker) sluice_disk_measured
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: Sluice can't measure the disks of brokers"
+          description: >-
+            Sluice can't warn you before these disks are full, or expand their volumes in time. Either a broker or Kafka
+            doesn't respond, or the cluster is paused or can't be reconciled. The cluster's Ready condition reports the
+            cause.
+          runbook_url: docs/runbooks/SluiceDiskNotMeasured.md
       - alert: SluiceVolumesCannotGrow
         expr: |
           max by (kind, namespace, name) (sluice_object_condition_failing{type="VolumesCanGrow", status="False"})

@@ -362,7 +362,7 @@ class MessagingClusterStatus(Status):
         description="The oldest Kafka version that can read the cluster's metadata. This is the version that the "
         "cluster was formatted with, or a later version whose feature levels have been finalized.",
     )
-    brokers: int | None = Field(default=None, description="Number of brokers.")
+    brokers: int | None = Field(default=None, description="Number of brokers. Not set while Kafka can't be queried.")
     capabilities: list[CapabilityStatus] = Field(
         default_factory=list,
         description="Lists which of Sluice's features work with an external cluster, and what is missing for those that "
@@ -378,7 +378,7 @@ class MessagingClusterStatus(Status):
     storage: list[BrokerStorage] = Field(
         default_factory=list,
         description="Usage of the brokers' disks. Sluice updates this field when a disk becomes nearly full, and when "
-        "the disk has enough free space again.",
+        "the disk has enough free space again. A broker has no entry while Sluice can't measure its disk.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["broker"]},
     )
     stray_folders: list[BrokerStrayFolders] = Field(

@@ -184,6 +184,11 @@ class Metrics:
         )
         self.disk_size = gauge("sluice_disk_size_bytes", "Size of a broker's data volume.", _OF_BROKER)
         self.disk_free = gauge("sluice_disk_free_bytes", "Free space on a broker's data volume.", _OF_BROKER)
+        self.disk_measured = gauge(
+            "sluice_disk_measured",
+            "1 if Sluice has a current measurement of a broker's data volume, and 0 otherwise.",
+            _OF_BROKER,
+        )
         self.disk_growth_left = gauge(
             "sluice_disk_growth_left_bytes",
             "Space that Sluice can still add to a broker's data volume before the volume reaches storage.growTo. It is "

@@ -81,3 +81,22 @@ def test_no_volume_grows_for_a_drain_while_the_broker_that_has_room_is_starting(
         assert len(simulation.cluster.list_brokers()) == len(before) + 1
         assert any("can't be moved yet" in notice.text for notice in simulation.find_notices(CLUSTER))
         assert simulation.volumes.steps == []
+
+
+def test_a_broker_of_a_removed_pool_that_stops_on_a_full_disk_is_reported_and_gets_a_larger_volume():
+    with story("production", SEED) as simulation:
+        simulation.volumes.change_cloud(cloud="slow", then=0)
+        simulation.volumes.set_limit(headroom=900)
+        for partition in simulation.kafka.topics["orders"].partitions:
+            partition.extra_bytes += 2**30
+        simulation.changes.set_throttle(rate=2**20, then=0)
+        simulation.changes.replace_pool(then=0)
+        simulation.cluster.pass_time(120)
+        simulation.outages.fill_disk(node=100, time="2h", then=0)
+        simulation.cluster.pass_time(90, until=lambda: not simulation.is_ready(CLUSTER), jumps=(6,))
+        simulation.cluster.pass_time(60, jumps=(6,))
+        assert simulation.get_condition(CLUSTER)["reason"] == "DiskFailed"
+        simulation.cluster.pass_time(1800, until=lambda: simulation.cluster.is_serving(100), jumps=(70,))
+        assert simulation.cluster.is_serving(100)
+        claim = simulation.kubernetes.peek("PersistentVolumeClaim", CLUSTER.namespace, "data-demo-brokers-100")
+        assert claim["status"]["capacity"]["storage"] == "200Gi"

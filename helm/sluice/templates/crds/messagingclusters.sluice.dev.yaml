@@ -3817,7 +3817,7 @@ spec:
                   was formatted with, or a later version whose feature levels have been finalized.
               brokers:
                 type: integer
-                description: Number of brokers.
+                description: Number of brokers. Not set while Kafka can't be queried.
                 format: int64
               capabilities:
                 description: Lists which of Sluice's features work with an external cluster, and what is missing for those
@@ -3956,7 +3956,7 @@ spec:
                 type: array
               storage:
                 description: Usage of the brokers' disks. Sluice updates this field when a disk becomes nearly full, and when
-                  the disk has enough free space again.
+                  the disk has enough free space again. A broker has no entry while Sluice can't measure its disk.
                 items:
                   description: A broker's disk when `room` last changed, or its size.
                   properties:

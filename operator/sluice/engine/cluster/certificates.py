@@ -118,6 +118,9 @@ class ClusterCertificates:
             known += [self._running[node.name].pair] if node.name in self._running else []
             pairs[node.id] = self._leaf(secret_name, known, names.NODE_PRINCIPAL, wanted)
         data = {key: value for key, value in stored.items() if key.partition(".")[0] in set(map(str, kept))}
+        for node_id in kept:
+            pair = KeyPair(stored.get(f"{node_id}.crt", ""), stored.get(f"{node_id}.key", ""))
+            self._record_expiry(secret_name, pki.inspect_certificate(pair, self.cluster_ca.cert_pem))
         data |= {f"{node_id}.crt": pair.cert_pem for node_id, pair in pairs.items()}
         data |= {f"{node_id}.key": pair.key_pem for node_id, pair in pairs.items()}
         await self._objects.ensure(self._objects.owned_secret(secret_name, data))

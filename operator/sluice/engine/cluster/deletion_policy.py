@@ -6,7 +6,6 @@ No data has the MessagingCluster as owner: Kubernetes would delete owned objects
 
 from __future__ import annotations
 
-import dataclasses
 import logging
 from collections.abc import Iterator
 from typing import Final
@@ -19,11 +18,10 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.deletion import find_deletion_deadline
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh, remove_finalizer
 from sluice.engine.runtime.holds import all_held_topics
+from sluice.engine.runtime.node_measurements import refresh_node_readiness
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body
-from sluice.plan.cluster.pod_health import pod_health
-from sluice.plan.cluster.restart_gate import NodeHealth
 from sluice.plan.late_requests import REQUEST_LIMIT_TEXT
 from sluice.plan.text import name_items
 
@@ -68,18 +66,9 @@ class ClusterData:
                 export_stored_expiry(self._context, objects)
             await self.protect(cluster, objects)
             self._protected[cluster.key] = cluster.uid
-            cluster, stopped = await self._with_pods(cluster), await self._describe_stop(cluster)
+            cluster = await refresh_node_readiness(self._context, cluster)
+            stopped = await self._describe_stop(cluster)
         await conditions.write_paused(self._context, cluster, stopped=stopped)
-
-    async def _with_pods(self, cluster: Cluster) -> Cluster:
-        """The cluster with the readiness that its pods have now: others connect only while a node is ready."""
-        pods = await self._context.kube.list("v1", "Pod", cluster.namespace, {labels.CLUSTER: cluster.name})
-        now, by_name = self._context.clock(), {pod["metadata"]["name"]: pod for pod in pods}
-        nodes = [
-            node.model_copy(update={"ready": pod_health(by_name.get(names.pod(node.name)), now)[0] is NodeHealth.READY})
-            for node in cluster.status.nodes
-        ]
-        return dataclasses.replace(cluster, status=cluster.status.model_copy(update={"nodes": nodes}))
 
     async def _describe_stop(self, cluster: Cluster) -> str | None:
         """A message if all StatefulSets of a paused cluster are scaled to 0; else None."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections import deque
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -17,7 +18,7 @@ from sluice.kafka.errors import KafkaUnreachableError
 from sluice.observability.metrics import Labels
 from sluice.plan.cluster.disk_forecast import WINDOW, DiskSample, assess_disk, warn_of_full_disk
 from sluice.plan.cluster.upgrade.lag_trend import LagTrend
-from sluice.plan.cluster.volume_limits import find_grow_to
+from sluice.plan.cluster.volume_limits import find_pool
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas.follower_lag import (
     LaggingReplica,
@@ -34,12 +35,21 @@ AGAIN: Final = timedelta(seconds=20)
 """The shortest time between measurements: a roll reconciles every few seconds, and every broker is asked."""
 
 
+@dataclass(frozen=True)
+class _Measurement:
+    at: datetime
+    serving: frozenset[int]
+    storage: Sequence[BrokerStorage]
+
+
 class DiskMonitor:
     """Disks of the brokers of each cluster that Sluice runs. What was measured is remembered for some hours."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._at: dict[Key, datetime] = {}
+        self._latest: dict[Key, _Measurement] = {}
+        self._entries: dict[Key, dict[int, BrokerStorage]] = {}
+        """Each broker's last entry. The status lacks it while the broker is away, and a warning must outlast that."""
         self._room: dict[Key, dict[int, deque[DiskSample]]] = {}
         self._trends: dict[Key, LagTrend] = context.index.make_cluster_cache()
 
@@ -52,16 +62,17 @@ class DiskMonitor:
             is_moving: Sluice is moving replicas. A small move can begin and end between two measurements.
 
         Returns:
-            The entries of ``status.storage``. A changed entry of a disk that is filling also causes an Event.
+            The entries of the brokers that have answered. A changed entry of a filling disk also causes an Event.
 
         Raises:
             KafkaUnreachableError: no broker answers.
         """
         now, metrics = self._context.clock(), self._context.metrics
-        last, reported_brokers = self._at.get(cluster.key), {disk.broker for disk in cluster.status.storage}
-        # The status must have the brokers too: a failed reconciliation may have measured without writing it.
-        if last is not None and now - last < AGAIN and reported_brokers.issuperset(serving):
-            return cluster.status.storage
+        last = self._latest.get(cluster.key)
+        # A failed reconciliation removes the metrics.
+        is_exported = metrics.has(cluster.key, metrics.disk_size)
+        if last is not None and now - last.at < AGAIN and last.serving == set(serving) and is_exported:
+            return last.storage
         log_dirs = await snapshot.admin.describe_volumes()
         # A broker that has just failed to answer isn't waited for again.
         lagging = find_lagging_replicas((await snapshot.topics()).values(), {log_dir.broker for log_dir in log_dirs})
@@ -72,11 +83,11 @@ class DiskMonitor:
         }
         self._trends[cluster.key] = self._trends.get(cluster.key, LagTrend()).add(total_lags(lagging, ends), now)
         copying = serving if is_moving or is_being_filled(cluster) else {replica.broker for replica in lagging}
-        self._at[cluster.key] = now
         size: dict[Labels, float] = {}
         free: dict[Labels, float] = {}
         nodes = {node.id for node in cluster.status.nodes}
-        storage = {disk.broker: disk for disk in cluster.status.storage if disk.broker in nodes}
+        entries = self._entries.get(cluster.key, {}) | {disk.broker: disk for disk in cluster.status.storage}
+        storage: dict[int, BrokerStorage] = {}
         # Removed brokers are forgotten: each new pool has new ids.
         self._room[cluster.key] = {id_: known for id_, known in self._room.get(cluster.key, {}).items() if id_ in nodes}
         for log_dir in log_dirs:
@@ -86,21 +97,25 @@ class DiskMonitor:
             size[labels], free[labels] = float(log_dir.volume_bytes), float(log_dir.free_bytes)
             sample = DiskSample(now, log_dir.volume_bytes, log_dir.free_bytes, log_dir.broker in copying)
             measured = self._remember(cluster.key, log_dir.broker, sample)
-            before = storage.get(log_dir.broker)
+            before = entries.get(log_dir.broker)
             after = storage[log_dir.broker] = assess_disk(log_dir.broker, measured, before)
             if after != before and after.room is not Room.ENOUGH:
-                grow_to = find_grow_to(cluster.spec, cluster.status, log_dir.broker)
+                pool = find_pool(cluster.spec, cluster.status, log_dir.broker)
+                grow_to = pool.storage.grow_to if pool else None
                 is_routine = grow_to is not None and after.room is Room.FILLING
                 self._context.events.publish(
                     cluster,
                     "Normal" if is_routine else "Warning",
                     Reason.DISK_FILLING,
-                    warn_of_full_disk(after, grow_to),
+                    warn_of_full_disk(after, grow_to, has_pool=pool is not None),
                 )
         metrics.replace(cluster.key, metrics.follower_lag, lags)
         metrics.replace(cluster.key, metrics.disk_size, size)
         metrics.replace(cluster.key, metrics.disk_free, free)
-        return [storage[broker] for broker in sorted(storage)]
+        self._entries[cluster.key] = {id_: disk for id_, disk in (entries | storage).items() if id_ in nodes}
+        answered = [storage[broker] for broker in sorted(storage)]
+        self._latest[cluster.key] = _Measurement(now, frozenset(serving), answered)
+        return answered
 
     def recall(self, key: Key) -> Mapping[int, Sequence[DiskSample]]:
         """The remembered measurements of a cluster's disks by broker id, the oldest first."""
@@ -119,7 +134,7 @@ class DiskMonitor:
 
     def clear_metrics(self, key: Key) -> None:
         """Remove the disk metrics of a cluster that can't be asked, so that stale values don't look current."""
-        self._at.pop(key, None)
+        self._latest.pop(key, None)
         metrics = self._context.metrics
         for gauge in (metrics.follower_lag, metrics.disk_size, metrics.disk_free):
             metrics.replace(key, gauge, {})
@@ -129,6 +144,7 @@ class DiskMonitor:
         self.clear_metrics(key)
         self._context.metrics.replace(key, self._context.metrics.disk_growth_left, {})
         self._room.pop(key, None)
+        self._entries.pop(key, None)
 
 
 async def _read_log_ends(

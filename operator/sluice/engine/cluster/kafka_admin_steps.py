@@ -94,9 +94,11 @@ class RunningKafka:
             is_requested = cluster.status.restart is not None and cluster.status.restart.is_open
             if changing or is_requested or await disruption_budget.needs_restart_gate(objects, snapshot, quorum):
                 view = replace(view, state=await kafka_state(snapshot, description, quorum))
-            with objects.attempt():
+            with objects.attempt() as measuring:
                 storage = await self.disks.measure(cluster, snapshot, serving, is_moving=bool(config.rates))
                 view = replace(view, storage=storage, gaining=self.disks.find_gaining(cluster.key))
+            if measuring.failed:
+                self.disks.clear_metrics(cluster.key)
             with objects.attempt():
                 elections = await run_unclean_elections(self._context, cluster, admin, description)
                 view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])

@@ -43,10 +43,12 @@ async def check_log_levels(
         return []
     levels, type_ = cluster.spec.logging.levels, ConditionType.LOG_LEVELS_APPLIED
     ready = [node for node in observed.view.nodes if node.health is NodeHealth.READY]
-    verdict = assess_log_levels(levels, await _ask_nodes(context, cluster, ready, list_loggers_to_check(levels), read))
+    answers = await _ask_nodes(context, cluster, ready, list_loggers_to_check(levels), read)
+    verdict = assess_log_levels(levels, answers)
+    has_answer = any(answer is not None for answer in answers.values())
     # A node that is stopping, or is slow to answer, doesn't undo what is known about this very spec.
     known = [one for one in cluster.status.conditions if one.type == type_ and one.status == "True"]
-    if verdict.is_applied is None and known and known[0].observed_generation == cluster.generation:
+    if verdict.is_applied is None and has_answer and known and known[0].observed_generation == cluster.generation:
         return known
     return [conditions.make_condition(type_, verdict.is_applied, verdict.reason, verdict.message)]
 

@@ -238,7 +238,7 @@ class ClusterReconciler:
         ready_since = readiness_times(objects, observed.desired.nodes)
         misplaced = await objects.attempt_step(self._leaderships.advance(cluster, ready_since, decided, kafka), True)
         samples = self._kafka.disks.recall(cluster.key)
-        growth = await grow_volumes(context, objects, observed.desired.nodes, samples, replicas.short)
+        growth = await grow_volumes(context, objects, observed.desired, samples, replicas.short)
 
         requests = await report_node_requests(context, objects, kafka, decided)
         cluster = requests.store_in(cluster)

@@ -13,7 +13,8 @@ from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import why_stale
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body
-from sluice.plan.cluster.kafka_container_status import serving_since
+from sluice.plan.cluster.failover.termination_message import read_full_disk, termination_message
+from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
 from sluice.plan.cluster.pod_health import pod_health, unready_since
 from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, find_unused_nodes
 
@@ -37,6 +38,7 @@ def add_leftover_nodes(objects: ClusterObjects, view: NodesView, now: datetime) 
         view,
         members=[replace(member, node=_add_pod_facts(objects, member.node, now)) for member in view.members],
         leftover=[_add_pod_facts(objects, node, now) for node in leftover],
+        stopped=frozenset(node.id for node in leftover if _is_scaled_down(objects, node.name)),
     )
 
 
@@ -98,6 +100,8 @@ def _observe_leftover(objects: ClusterObjects, stateful_set: Body, now: datetime
         broker=labels.BROKER in marks,
         health=health,
         trouble="it is being removed" if _is_scaled_down(objects, name) else trouble,
+        disk_fails=health is NodeHealth.STUCK and termination_message(kafka_status(pod)).disk is not None,
+        full_disk=read_full_disk(pod) if health is NodeHealth.STUCK else None,
         leaving=True,
         recovering=(recovery := objects.recoveries.get(name)) is not None and recovery.recovering,
         volume_deleting=claim is not None and "deletionTimestamp" in claim["metadata"],

@@ -27,7 +27,7 @@ from sluice.engine.cluster.step_values import (
 )
 from sluice.engine.runtime import conditions
 from sluice.manifests import names
-from sluice.plan.cluster.disk_forecast import assess_full_disk
+from sluice.plan.cluster.disk_forecast import add_full_disks
 from sluice.plan.cluster.former_listeners import list_listener_statuses
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
 from sluice.plan.cluster.readiness import ClusterReadiness, decide_readiness
@@ -196,7 +196,7 @@ class ClusterReport:
                     message or f"{self._describe_remaining()}{suffix}",
                 )
         pending = [step.why] if isinstance(step, DeferRestarts) else []
-        nodes = [member.node for member in self.decided.view.members]
+        nodes = self.decided.view.running
         unready = [
             f"{node.name}: {node.trouble or 'it is running, but has not registered as a broker yet'}"
             for node in nodes
@@ -329,22 +329,21 @@ def _build_ready_conditions(cluster: Cluster, readiness: ClusterReadiness, now: 
 
 
 def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingClusterStatus:
-    """The status of the nodes and of Kafka, without conditions. Fields that weren't observed keep their values."""
+    """The status of the nodes and of Kafka, without conditions. Records are kept, and measurements aren't."""
     nodes, kafka, view, before = report.nodes, report.kafka, report.decided.view, cluster.status
     desired = report.observed.desired
     complete = not desired.addresses.incomplete
     has_arrived = view.runs_version(kafka.identity.version) and complete and all(node.ready for node in nodes)
-    disks = before.storage if kafka.storage is None else kafka.storage
-    full = {node.id: node.full_disk for node in view.nodes}
+    full = {node.id: node.full_disk for node in view.nodes if node.broker and node.full_disk is not None}
     return MessagingClusterStatus(
         cluster_id=kafka.identity.cluster_id,
         version=kafka.identity.version if has_arrived else before.version,
         format_version=kafka.identity.format_version,
-        brokers=len(kafka.brokers) if kafka.description else before.brokers,
+        brokers=len(kafka.brokers) if kafka.description else None,
         nodes=nodes,
         removed_ids=list(report.observed.removed_ids),
         listeners=list_listener_statuses(cluster.spec.listeners, before.listeners, desired.addresses, desired.served),
-        storage=[assess_full_disk(disk, full.get(disk.broker)) for disk in disks],
+        storage=add_full_disks(kafka.storage or (), full),
         stray_folders=list(report.strays.entries),
         unclean_elections=list(kafka.elections.records if kafka.elections else before.unclean_elections),
         ca_secret_name=names.ca_cert_secret(cluster.name),

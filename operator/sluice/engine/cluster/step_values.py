@@ -91,6 +91,7 @@ class NodesView:
         upgrade: record of the latest upgrade.
         target: hashes of the spec and of the Sluice release, which identify an upgrade.
         leftover: existing nodes that Sluice no longer updates. The restart gate has to know them all the same.
+        stopped: ids of the leftover nodes that were stopped for their removal.
     """
 
     bodies: Mapping[int, Body]
@@ -98,11 +99,17 @@ class NodesView:
     upgrade: UpgradeStatus | None = None
     target: str = ""
     leftover: Sequence[NodeState] = ()
+    stopped: frozenset[int] = frozenset()
 
     @property
     def nodes(self) -> list[NodeState]:
         """Every node whose pod the PodDisruptionBudget can select."""
         return [*(member.node for member in self.members), *self.leftover]
+
+    @property
+    def running(self) -> list[NodeState]:
+        """Every node that has to run, including those of a removed pool that Kafka still needs."""
+        return [node for node in self.nodes if node.id not in self.stopped]
 
     @property
     def stale(self) -> bool:
@@ -117,7 +124,7 @@ class NodesView:
     @property
     def ready(self) -> bool:
         """Whether Kubernetes counts every node as ready."""
-        return all(member.node.health is NodeHealth.READY for member in self.members)
+        return all(node.health is NodeHealth.READY for node in self.running)
 
     @property
     def rolled_back(self) -> bool:
@@ -270,7 +277,7 @@ class KafkaView:
         misconfigured: brokers that aren't known to use the cluster's settings. They get no replicas.
         cordons: brokers on which Kafka places no new partitions.
         warnings: sentences for the Ready condition.
-        storage: brokers' disks for the status; None: as before.
+        storage: brokers' disks for the status; None if they weren't measured.
         gaining: brokers whose replication lag is falling.
         clearing: as `StrayFoldersView.clearing`.
         elections: unclean elections; None: as before.

@@ -42,6 +42,7 @@ async def ensure_claims(
             problems += filter(None, [await _resize(objects, node)])
             for problem in filter(None, [await _set_metadata(objects, node), await _set_attributes(objects, node)]):
                 unapplied[problem].append(node.volume_claim)
+            await _record_growth(objects, node)
         growing += filter(None, [volumes.explain_pending_resize(_get_claim(objects, node), storage.size)])
     if growing:
         message = f"volumes are being resized while Kafka keeps running: {'; '.join(growing[:_NAMED])}"
@@ -78,11 +79,29 @@ def _build_claim(objects: ClusterObjects, node: Node, identity: ClusterIdentity)
     storage = node.pool.storage
     claim = volume_claim(node, cluster_id=identity.cluster_id, format_version=identity.format_version)
     peers = [body for body in objects.all(_CLAIM) if body["metadata"]["labels"].get(labels.POOL) == node.pool.name]
-    former = next((disk.size for disk in objects.cluster.status.storage if disk.broker == node.id), None)
+    former = volumes.read_size_annotation(objects.get("StatefulSet", node.name), labels.GROWN_TO_ANNOTATION)
     if (size := volumes.choose_first_size(storage, peers, former)) != storage.size:
         claim["spec"]["resources"]["requests"]["storage"] = size
         claim["metadata"]["annotations"][labels.GROWN_TO_ANNOTATION] = size
+    if storage.grow_to is not None:
+        claim["metadata"]["annotations"][labels.GROW_TO_ANNOTATION] = storage.grow_to
     return claim_settings.with_settings(claim, storage)
+
+
+async def _record_growth(objects: ClusterObjects, node: Node) -> None:
+    """Record the limit on the claim, for when the pool is gone, and the size on the StatefulSet, for a lost claim."""
+    claim = _get_claim(objects, node)
+    storage = node.pool.storage
+    await _annotate(objects, claim, labels.GROW_TO_ANNOTATION, storage.grow_to)
+    size = volumes.size_of(claim)
+    has_grown = storage.grow_to is not None and volumes.quantity_bytes(size) > volumes.quantity_bytes(storage.size)
+    if has_grown and (stateful_set := objects.get("StatefulSet", node.name)) is not None:
+        await _annotate(objects, stateful_set, labels.GROWN_TO_ANNOTATION, size)
+
+
+async def _annotate(objects: ClusterObjects, body: Body, key: str, value: str | None) -> None:
+    if (body["metadata"].get("annotations") or {}).get(key) != value:
+        await objects.patch(body, {"metadata": {"annotations": {key: value}}})
 
 
 def _get_claim(objects: ClusterObjects, node: Node) -> Body:

@@ -8,7 +8,8 @@ from typing import Final
 from sluice.api.base import Condition, ConditionType
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
-from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.cluster.objects import ClusterObjects, stopped_node_ids
+from sluice.engine.cluster.step_values import DesiredNodes
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ForbiddenError, KubeError
@@ -16,16 +17,18 @@ from sluice.manifests import labels
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.observability.metrics import Labels
+from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.cluster.disk_forecast import DiskSample
 from sluice.plan.cluster.volume_growth import (
     GrowingVolume,
     GrowthPlan,
+    complete_growth_plan,
     needs_new_pod,
     plan_growth,
     report_rejected_growth,
     summarize_growth,
 )
-from sluice.plan.cluster.volumes import size_of
+from sluice.plan.cluster.volumes import read_size_annotation, size_of
 
 _TYPE: Final = ConditionType.VOLUMES_CAN_GROW
 
@@ -33,18 +36,18 @@ _TYPE: Final = ConditionType.VOLUMES_CAN_GROW
 async def grow_volumes(
     context: Context,
     objects: ClusterObjects,
-    nodes: Sequence[Node],
+    desired: DesiredNodes,
     samples: Mapping[int, Sequence[DiskSample]],
     short: Mapping[int, int],
 ) -> list[Condition]:
-    """Expand the volumes that need it, and return the condition ``VolumesCanGrow`` if any pool has ``growTo``.
+    """Expand the volumes that need it, and return the condition ``VolumesCanGrow`` if any node has a limit.
 
     Args:
         samples: measurements of the brokers' disks, by id.
         short: bytes that brokers lack for replicas that wait to be moved to them.
     """
     cluster = objects.cluster
-    limits = [(node, limit) for node in nodes if (limit := node.pool.storage.grow_to) is not None]
+    limits = _list_limits(objects, desired)
     before = next((condition for condition in cluster.status.conditions if condition.type == _TYPE), None)
     classes = await _list_classes(context) if limits else None
     plans: dict[str, GrowthPlan] = {}
@@ -60,13 +63,26 @@ async def grow_volumes(
             samples=samples.get(node.id, ()) if node.is_broker else None,
             short=short.get(node.id, 0),
             classes=classes,
+            has_pool=isinstance(node, Node),
             is_warned=before is not None and before.reason == Reason.VOLUME_LIMIT_NEAR,
         )
-        plan = plans[node.volume_claim] = await _advance(context, objects, node, volume)
+        plan = await _advance(context, objects, node, volume)
+        plans[node.volume_claim] = complete_growth_plan(plan, volume, context.clock())
         if node.is_broker:
             left[cluster.namespace, cluster.name, str(node.id)] = plan.left
     context.metrics.replace(cluster.key, context.metrics.disk_growth_left, left)
     return [_report(context, cluster, plans, before)] if limits else []
+
+
+def _list_limits(objects: ClusterObjects, desired: DesiredNodes) -> list[tuple[Node | LeftoverNode, str]]:
+    """The nodes whose volumes grow, with their ``growTo``. A node of a removed pool has it until it is stopped."""
+    limits: list[tuple[Node | LeftoverNode, str | None]] = [(node, node.pool.storage.grow_to) for node in desired.nodes]
+    stopped = stopped_node_ids(objects)
+    for node in desired.leftover:
+        if node.id not in stopped:
+            claim = objects.get("PersistentVolumeClaim", node.volume_claim)
+            limits.append((node, read_size_annotation(claim, labels.GROW_TO_ANNOTATION)))
+    return [(node, limit) for node, limit in limits if limit is not None]
 
 
 async def _list_classes(context: Context) -> list[Body] | None:
@@ -76,7 +92,9 @@ async def _list_classes(context: Context) -> list[Body] | None:
         return None  # Kubernetes' response to the first expansion shows whether the class allows it
 
 
-async def _advance(context: Context, objects: ClusterObjects, node: Node, volume: GrowingVolume) -> GrowthPlan:
+async def _advance(
+    context: Context, objects: ClusterObjects, node: Node | LeftoverNode, volume: GrowingVolume
+) -> GrowthPlan:
     cluster, now = objects.cluster, context.clock()
     if volume.pod is not None and needs_new_pod(volume, now):
         with objects.attempt(node.name):
@@ -106,6 +124,6 @@ async def _advance(context: Context, objects: ClusterObjects, node: Node, volume
 
 def _report(context: Context, cluster: Cluster, plans: Mapping[str, GrowthPlan], before: Condition | None) -> Condition:
     is_well, reason, message = summarize_growth(plans)
-    if not is_well and (before is None or before.message != message):
+    if is_well is False and (before is None or before.message != message):
         context.events.publish(cluster, "Warning", reason, message)
     return conditions.make_condition(_TYPE, is_well, reason, message)

@@ -85,6 +85,7 @@ class SpreadMonitor:
             self.forget(cluster.key)
             return []
         if not kafka.answers or kafka.snapshot is None or not all(broker.rack or broker.machine for broker in brokers):
+            self.forget(cluster.key)
             return _keep(cluster, type_)
         machines = await self._read_machines(brokers)
         zones = {broker.id: zone for broker in brokers if (zone := broker.find_zone(machines))}
@@ -96,6 +97,7 @@ class SpreadMonitor:
             counts = await self._count(cluster.key, kafka.snapshot, placement, is_transferring=is_transferring)
         except KafkaError as error:
             _LOG.info("%s: can't check the racks of partitions now: %s", cluster.key, error.message)
+            self.forget(cluster.key)
             return _keep(cluster, type_)
         metrics, total = self._context.metrics, sum(counts.values())
         metrics.replace(cluster.key, metrics.partitions_on_too_few_racks, {(cluster.namespace, cluster.name): total})

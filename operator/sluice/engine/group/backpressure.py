@@ -325,7 +325,9 @@ class BackpressureStep(GroupStep):
 
 
 def _is_disk_low(cluster: Cluster, before: BackpressureStatus) -> bool | None:
-    """Whether a disk is nearly full. A paused cluster doesn't measure them: its status may be of any age."""
-    if cluster.paused or not cluster.status.storage:
-        return None if before.cause is Cause.DISK else False
-    return any(disk.room is Room.LOW for disk in cluster.status.storage)
+    """Whether a disk is nearly full. None: the disk that has caused backpressure may be one that isn't measured."""
+    disks = [] if cluster.paused else cluster.status.storage
+    if any(disk.room is Room.LOW for disk in disks):
+        return True
+    is_complete = bool(disks) and len(disks) >= (cluster.status.brokers or 0)
+    return None if before.cause is Cause.DISK and not is_complete else False

@@ -21,6 +21,7 @@ from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.bulk import call_each, call_in_chunks
 from sluice.engine.runtime.errors import NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import remove_finalizer
+from sluice.engine.runtime.node_measurements import export_measured_disks, refresh_node_readiness
 from sluice.engine.runtime.queue import DueKeys, Lane, WorkQueue
 from sluice.engine.runtime.reconciler import Context, MeasuringReconciler, Outcome, Reconciler
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
@@ -221,6 +222,8 @@ class ReconcileLoop:
                 self._schedule.schedule_retry(key, self._lane(key), asyncio.get_running_loop().time())
             self.context.metrics.reconciles.labels(key.kind, outcome).inc()
             self._measure_conditions(key)
+            if key.kind == "MessagingCluster":
+                export_measured_disks(self.context, key)
 
         async for key, result in iterate_cooperatively(results.items()):
             if isinstance(result, Outcome):
@@ -340,6 +343,8 @@ class ReconcileLoop:
             return
         if only_rewords(resource, reason, message) and not self._rewordings.take(asyncio.get_running_loop().time()):
             return  # a later attempt reports it
+        if key.kind == "MessagingCluster":
+            resource = await refresh_node_readiness(self.context, resource)
         build = status.stalled_conditions if stalled else status.reconciling_conditions
         before = {(c.type, c.status, c.reason) for c in resource.status.conditions}
         reconciler = self._reconcilers[key.kind]

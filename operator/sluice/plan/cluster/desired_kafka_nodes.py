@@ -38,6 +38,21 @@ class LeftoverNode:
     broker: bool = True
     controller: bool = False
 
+    @property
+    def pod(self) -> str:
+        """Name of the node's pod."""
+        return names.pod(self.name)
+
+    @property
+    def volume_claim(self) -> str:
+        """Name of the node's PersistentVolumeClaim."""
+        return names.volume_claim(self.name)
+
+    @property
+    def is_broker(self) -> bool:
+        """Whether the node has the KRaft role broker."""
+        return self.broker
+
 
 @dataclass(frozen=True)
 class NodesToRun:

@@ -8,7 +8,7 @@ just started neither raises a false warning nor withdraws a warning.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from itertools import pairwise
@@ -124,17 +124,22 @@ def assess_disk(broker: int, measured: Sequence[DiskSample], before: BrokerStora
     )
 
 
-def assess_full_disk(before: BrokerStorage, full: FullDisk | None) -> BrokerStorage:
-    """A disk's entry if its broker waits on a ``full`` disk, which Kafka can't measure; otherwise ``before``."""
-    if full is None or before.room is Room.LOW:
-        return before
-    return BrokerStorage(
-        broker=before.broker, room=Room.LOW, size=format_bytes(full.size), used=format_bytes(full.size - full.free)
-    )
+def add_full_disks(measured: Iterable[BrokerStorage], full: Mapping[int, FullDisk]) -> list[BrokerStorage]:
+    """The entries of ``status.storage``: the measured disks, and the ``full`` disks on which brokers are waiting."""
+    disks = {disk.broker: disk for disk in measured}
+    for broker, disk in full.items():
+        used = format_bytes(disk.size - disk.free)
+        disks[broker] = BrokerStorage(broker=broker, room=Room.LOW, size=format_bytes(disk.size), used=used)
+    return [disks[broker] for broker in sorted(disks)]
 
 
-def warn_of_full_disk(disk: BrokerStorage, grow_to: str | None = None) -> str:
-    """The warning about a disk that may run out of room, with the remedy. ``grow_to``: that of the broker's pool."""
+def warn_of_full_disk(disk: BrokerStorage, grow_to: str | None = None, *, has_pool: bool = True) -> str:
+    """The warning about a disk that may run out of room, with the remedy.
+
+    Args:
+        grow_to: that of the broker's pool.
+        has_pool: the broker's pool is still in the spec.
+    """
     if grow_to is not None:
         return (
             f"the disk of broker {disk.broker} is filling up ({disk.used} of {disk.size} used). Sluice expands the "
@@ -145,10 +150,13 @@ def warn_of_full_disk(disk: BrokerStorage, grow_to: str | None = None) -> str:
         if disk.full_at
         else ""
     )
-    return (
-        f"the disk of broker {disk.broker} may run out of space ({disk.used} of {disk.size} used).{when} Raise "
-        "storage.size in the broker's pool, or shorten the retention of topics"
-    )
+    remedy = "Raise storage.size in the broker's pool, or shorten the retention of topics"
+    if not has_pool:
+        remedy = (
+            "The broker's pool is no longer in the spec. If the pool had storage.growTo, Sluice still expands the "
+            "volume. Otherwise raise the size in its PersistentVolumeClaim, or shorten the retention of topics"
+        )
+    return f"the disk of broker {disk.broker} may run out of space ({disk.used} of {disk.size} used).{when} {remedy}"
 
 
 def _is_outdated(left: timedelta, ahead: DiskForecast) -> bool:

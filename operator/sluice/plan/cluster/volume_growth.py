@@ -71,6 +71,7 @@ class GrowingVolume:
         samples: measurements of its disk, the oldest first. None: Kafka doesn't measure it, as for a controller.
         short: bytes that the disk lacks for replicas that wait to be moved to it.
         classes: all StorageClasses; None if Sluice may not list them.
+        has_pool: the node's pool is in the spec. Otherwise ``grow_to`` is the limit that its claim has recorded.
         is_warned: the cluster's condition already warns that a limit is near.
     """
 
@@ -80,6 +81,7 @@ class GrowingVolume:
     samples: Sequence[DiskSample] | None = None
     short: int = 0
     classes: Sequence[Mapping[str, Any]] | None = None
+    has_pool: bool = True
     is_warned: bool = False
 
     @property
@@ -109,6 +111,7 @@ class GrowthPlan:
         is_growing: an expansion is under way.
         trouble: a sentence that follows the volume's name in the cluster's condition.
         left: bytes by which the volume can still grow automatically.
+        is_unmeasured: Sluice has no recent measurement of the disk, so it wouldn't notice that the disk fills up.
     """
 
     sizes: Sequence[str] = ()
@@ -116,6 +119,7 @@ class GrowthPlan:
     is_growing: bool = False
     trouble: Problem | None = None
     left: int = 0
+    is_unmeasured: bool = False
 
 
 class _GrowthNeed(NamedTuple):
@@ -161,6 +165,20 @@ def report_rejected_growth(size: str, error: str) -> GrowthPlan:
     )
 
 
+def complete_growth_plan(plan: GrowthPlan, volume: GrowingVolume, now: datetime) -> GrowthPlan:
+    """Note in a plan whether the disk is measured, and where the limit is set if the node's pool is gone."""
+    is_bound = (volume.claim.get("status") or {}).get("phase") == "Bound"
+    is_known = _find_fresh_sample(volume, now) is not None or measure_full_disk(volume.pod) is not None
+    plan = replace(plan, is_unmeasured=is_bound and volume.samples is not None and not is_known)
+    if plan.trouble is None or volume.has_pool:
+        return plan
+    message = (
+        f"{plan.trouble.message}. The node pool is no longer in the spec, so change the claim's annotation "
+        f"{labels.GROW_TO_ANNOTATION} instead of storage.growTo"
+    )
+    return replace(plan, trouble=replace(plan.trouble, message=message))
+
+
 def needs_new_pod(volume: GrowingVolume, now: datetime) -> bool:
     """Whether a node waits on a full disk whose driver expands the file system only when it is mounted again.
 
@@ -174,7 +192,7 @@ def needs_new_pod(volume: GrowingVolume, now: datetime) -> bool:
     return is_older and "deletionTimestamp" not in meta and now - pending >= _MOUNT_PATIENCE
 
 
-def summarize_growth(plans: Mapping[str, GrowthPlan]) -> tuple[bool, Reason, str]:
+def summarize_growth(plans: Mapping[str, GrowthPlan]) -> tuple[bool | None, Reason, str]:
     """Status, reason and message of the condition ``VolumesCanGrow``, from the plans by the names of their claims."""
     volumes: dict[Problem, list[str]] = defaultdict(list)
     for name, plan in plans.items():
@@ -185,6 +203,12 @@ def summarize_growth(plans: Mapping[str, GrowthPlan]) -> tuple[bool, Reason, str
         if others := [name for trouble in troubles[_NAMED:] for name in volumes[trouble]]:
             sentences.append(f"Also check {name_items('volume', others)}")
         return False, troubles[0].reason, ". ".join(sentences)
+    if unmeasured := [name for name, plan in plans.items() if plan.is_unmeasured]:
+        message = (
+            f"Sluice can't tell whether it has to expand {name_items('volume', unmeasured)}, because Kafka doesn't "
+            "report the disk usage. Check that the brokers are running, and see the Ready condition"
+        )
+        return None, Reason.KAFKA_UNREACHABLE, message
     if growing := [name for name, plan in plans.items() if plan.is_growing]:
         return True, Reason.GROWING_VOLUMES, f"{name_items('volume', growing, 'are')} being expanded"
     return True, Reason.READY, "Sluice expands volumes before they are full, up to storage.growTo"

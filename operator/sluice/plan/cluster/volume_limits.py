@@ -11,16 +11,16 @@ from sluice.manifests.node import Node
 from sluice.plan.cluster.volumes import quantity_bytes
 
 
-def find_grow_to(spec: MessagingClusterSpec, status: MessagingClusterStatus, node: int) -> str | None:
-    """The size up to which a node's volume grows automatically; None if it doesn't."""
+def find_pool(spec: MessagingClusterSpec, status: MessagingClusterStatus, node: int) -> NodePool | None:
+    """A node's pool; None if it has left the spec."""
     name = next((entry.pool for entry in status.nodes if entry.id == node), None)
-    return next((pool.storage.grow_to for pool in spec.node_pools or () if pool.name == name), None)
+    return next((pool for pool in spec.node_pools or () if pool.name == name), None)
 
 
-def read_grow_to(body: Mapping[str, Any], node: int) -> str | None:
-    """As `find_grow_to`, from the body of a MessagingCluster."""
+def read_pool(body: Mapping[str, Any], node: int) -> NodePool | None:
+    """As `find_pool`, from the body of a MessagingCluster."""
     spec = _read_spec(body)
-    return None if spec is None else find_grow_to(spec, _read_status(body), node)
+    return None if spec is None else find_pool(spec, _read_status(body), node)
 
 
 def group_growing_nodes(nodes: Collection[Node]) -> list[frozenset[int]]:

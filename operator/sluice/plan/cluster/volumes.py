@@ -65,6 +65,15 @@ def choose_first_size(storage: Storage, peers: Iterable[Mapping[str, Any]], form
     return round_up_size(largest, storage.grow_to)
 
 
+def read_size_annotation(body: Mapping[str, Any] | None, key: str) -> str | None:
+    """The size in an object's annotation; None if the object or the annotation is missing, or it isn't a size."""
+    size: str | None = ((body or {}).get("metadata", {}).get("annotations") or {}).get(key)
+    try:
+        return size if size is not None and quantity_bytes(size) > 0 else None
+    except ValueError:
+        return None
+
+
 def is_own_step(claim: Mapping[str, Any]) -> bool:
     """Whether a claim's request is the one that Sluice has made because of ``growTo``."""
     return quantity_bytes(_read_grown_size(claim)) == quantity_bytes(claim["spec"]["resources"]["requests"]["storage"])

@@ -17,7 +17,7 @@ from sluice.api.replay import ENDED, ReplayPhase
 from sluice.api.standby import PreviousPrimaryState
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.cluster.disk_forecast import warn_of_full_disk
-from sluice.plan.cluster.volume_limits import read_grow_to
+from sluice.plan.cluster.volume_limits import read_pool
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time
 from sluice.plan.text import join_sentences
 from sluice.plan.user.client_restarts import TROUBLE
@@ -512,11 +512,13 @@ def _diagnose_disks(body: Body, key: Key, *, can_grow: bool) -> Iterator[DoctorF
         if version["room"] != Room.ENOUGH:
             disk, _ = read(BrokerStorage, version)
             severity = Severity.ERROR if disk.room is Room.LOW else Severity.WARNING
-            grow_to = read_grow_to(body, disk.broker)
+            pool = read_pool(body, disk.broker)
+            grow_to = pool.storage.grow_to if pool else None
             if grow_to is not None and can_grow:
                 severity = Severity.WARNING if disk.room is Room.LOW else Severity.NOTE
-            what, blocks = warn_of_full_disk(disk, grow_to), "nothing yet, but a broker stops when its disk is full"
-            then = format_command(_EDIT if grow_to is None else _DESCRIBE, key)
+            what = warn_of_full_disk(disk, grow_to, has_pool=pool is not None)
+            blocks = "nothing yet, but a broker stops when its disk is full"
+            then = format_command(_EDIT if pool is not None and grow_to is None else _DESCRIBE, key)
             yield DoctorFinding(severity, key, Reason.DISK_FILLING.value, what, blocks, then)
 
 

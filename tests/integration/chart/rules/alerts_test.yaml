@@ -1217,6 +1217,26 @@ tests:
         eval_time: 89m
         exp_samples:
           - {labels: '{name="grown"}', value: 1}
+  - name: 'a disk that is not measured is reported, but not the disks of brokers that restart in turn or were removed'
+    interval: 1m
+    input_series:
+      - series: 'sluice_disk_measured{namespace="demo",cluster="blind",broker="1"}'
+        values: '1x10 0x50'
+      - series: 'sluice_disk_measured{namespace="demo",cluster="rolling",broker="1"}'
+        values: '1x10 0x12 1x36'
+      - series: 'sluice_disk_measured{namespace="demo",cluster="rolling",broker="2"}'
+        values: '1x22 0x12 1x24'
+      - series: 'sluice_disk_measured{namespace="demo",cluster="rolling",broker="3"}'
+        values: '1x34 0x12 1x12'
+      - series: 'sluice_disk_measured{namespace="demo",cluster="shrunk",broker="1"}'
+        values: '1x10 0x24 stale'
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="SluiceDiskNotMeasured", alertstate="firing"})
+        eval_time: 35m
+      - expr: count by (cluster) (ALERTS{alertname="SluiceDiskNotMeasured", alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{cluster="blind"}', value: 1}
   - name: 'nobody collects the metrics of the nodes of one cluster, and those of another one come'
     interval: 1m
     input_series:

@@ -44,12 +44,16 @@ async def test_a_broker_that_waits_on_a_full_disk_is_not_reported_with_enough_sp
     if do_others_answer:
         report = replace(report, kafka=replace(report.kafka, storage=world.context.index.resource(DEMO).status.storage))
     disks = [(disk.room, disk.used, disk.size) for disk in build_status(world, report).storage]
-    assert disks == [("Enough", "100Mi", "1Gi"), ("Low", "1000Mi", "1Gi"), ("Enough", "100Mi", "1Gi")]
+    others = [("Enough", "100Mi", "1Gi")] if do_others_answer else []
+    assert disks == [*others, ("Low", "1000Mi", "1Gi"), *others]
 
 
-async def test_a_disk_with_another_fault_keeps_its_last_measurement(world):
+async def test_disks_and_brokers_are_not_reported_while_kafka_does_not_answer(world):
     report = await stop_broker(world, "disk unwritable: read-only file system")
-    assert [disk.room for disk in build_status(world, report).storage] == ["Enough"] * 3
+    world.merge(DEMO, {"status": {"brokers": 3}})
+    status = build_status(world, report)
+    assert status.storage == []
+    assert status.brokers is None
 
 
 async def test_each_problem_starts_a_sentence(world):

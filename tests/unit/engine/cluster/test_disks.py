@@ -136,12 +136,32 @@ async def test_free_bytes_are_metrics_and_the_status_changes_only_when_a_disk_is
     assert "the disk of broker 1 may run out of space (91Gi of 100Gi used)" in event["note"]
 
 
-async def test_what_was_said_of_a_broker_that_does_not_answer_stays(world: World, disks: DiskMonitor) -> None:
+async def test_a_broker_that_does_not_answer_has_neither_an_entry_nor_metrics(world: World, disks: DiskMonitor) -> None:
     await measure(world, disks)
-    world.now += AGAIN
     world.kafka.stop_broker(1)
-    assert [one.broker for one in await measure(world, disks)] == [0, 1]
+    assert [one.broker for one in await measure(world, disks)] == [0]
     assert read_broker_metric(world, "sluice_disk_free_bytes", 1) is None
+
+
+async def test_a_warning_outlasts_the_restart_of_its_broker(world: World, disks: DiskMonitor) -> None:
+    world.kafka.brokers[1].other_bytes = 91 * GIB
+    await measure(world, disks)
+    world.kafka.stop_broker(1)
+    await measure(world, disks)
+    world.kafka.start_broker(1)
+    world.kafka.brokers[1].other_bytes = 89 * GIB
+    assert [one.room for one in await measure(world, disks)] == [Room.ENOUGH, Room.LOW]
+
+
+async def test_the_warning_for_a_broker_of_a_removed_pool_does_not_refer_to_the_pools_size(
+    world: World, disks: DiskMonitor
+) -> None:
+    world.merge(DEMO, {"status": {"nodes": list_ready_nodes("gone", 2)}})
+    world.kafka.brokers[1].other_bytes = 91 * GIB
+    await measure(world, disks)
+    (event,) = await world.flush_events()
+    assert "raise the size in its PersistentVolumeClaim" in event["note"]
+    assert "storage.size" not in event["note"]
 
 
 async def test_the_measurements_of_a_removed_broker_are_dropped(world: World, disks: DiskMonitor) -> None:

@@ -45,11 +45,12 @@ def list_sizes(world):
     return [claim["spec"]["resources"]["requests"]["storage"] for claim in world.kubernetes.peek_all(CLAIM)]
 
 
-async def grow(world, observed, used=450, size=500):
+async def grow(world, observed, used=450, size=500, others=()):
     """Decide on one measurement of broker 0, as an operator that has just started does."""
     objects = await load_objects(world, world.resource(DEMO))
     samples = {0: [DiskSample(world.now, size * GIB, (size - used) * GIB)]}
-    found = await grow_volumes(world.context, objects, observed.desired.nodes, samples, {})
+    samples |= {broker: [DiskSample(world.now, size * GIB, size * GIB)] for broker in others}
+    found = await grow_volumes(world.context, objects, observed.desired, samples, {})
     world.merge(DEMO, {"status": {"conditions": [one.manifest() for one in found]}})
     return found[0] if found else None
 
@@ -57,11 +58,11 @@ async def grow(world, observed, used=450, size=500):
 async def test_only_the_filling_volume_grows_once_and_the_unchanged_spec_stays_valid(world):
     observed = await start(world, 3, growTo="2Ti")
     for _ in range(3):
-        assert (await grow(world, observed)).reason == "GrowingVolumes"
+        assert (await grow(world, observed, others=(1, 2))).reason == "GrowingVolumes"
         assert (await apply(world, 3, growTo="2Ti")).problems == []
         provide_volumes(world)
     assert list_sizes(world) == ["1000Gi", "500Gi", "500Gi"]
-    assert (await grow(world, observed, size=1000)).reason == "Ready"
+    assert (await grow(world, observed, size=1000, others=(1, 2))).reason == "Ready"
     assert read_broker_metric(world, "sluice_disk_growth_left_bytes", 0) == 1048 * GIB
     (event,) = await world.flush_events()
     assert event["note"] == "expanding volume data-demo-n-0 from 500Gi to 1000Gi, because the disk is 90 % full"
@@ -113,11 +114,44 @@ async def test_new_volumes_are_as_large_as_the_pools_largest_within_the_limit(wo
 
 
 async def test_the_lost_volume_of_a_pools_only_node_comes_back_as_large_as_it_was(world):
-    await start(world, growTo="2Ti")
-    world.merge(DEMO, {"status": {"storage": [{"broker": 0, "room": "Enough", "size": "983.2Gi", "used": "700Gi"}]}})
+    await grow(world, await start(world, growTo="2Ti"))
+    provide_volumes(world)
+    await apply(world, growTo="2Ti")
     world.kubernetes.delete(CLAIM, "ns", FIRST)
     await apply(world, growTo="2Ti")
-    assert list_sizes(world) == ["984Gi"]
+    assert list_sizes(world) == ["1000Gi"]
+
+
+async def remove_pool(world):
+    world.kubernetes.merge(CLAIM, "ns", FIRST, {"spec": {"volumeName": "disk"}})
+    successor = make_pool(1, name="next", storage={"size": "500Gi", "storageClassName": "cloud"})
+    return await apply_pools(world, successor)
+
+
+async def test_the_volume_of_a_removed_pool_grows_up_to_the_pools_last_limit(world):
+    await start(world, growTo="2Ti")
+    await apply(world, growTo="800Gi")
+    observed = await remove_pool(world)
+    await grow(world, observed)
+    assert read_claim(world)["spec"]["resources"]["requests"]["storage"] == "800Gi"
+    provide_volumes(world)
+    condition = await grow(world, observed, size=800)
+    assert condition.reason == "VolumeLimitReached"
+    assert f"change the claim's annotation {labels.GROW_TO_ANNOTATION}" in condition.message
+
+
+async def test_the_volume_of_a_removed_pool_does_not_grow_if_the_limit_was_removed_before(world):
+    await start(world, growTo="2Ti")
+    await apply(world)
+    assert await grow(world, await remove_pool(world)) is None
+    assert list_sizes(world) == ["500Gi", "500Gi"]
+
+
+async def test_it_is_unknown_whether_a_volume_can_grow_while_its_disk_is_not_measured(world):
+    observed = await start(world, 2, growTo="2Ti")
+    condition = await grow(world, observed, used=10)
+    assert condition.status == "Unknown"
+    assert "volume data-demo-n-1," in condition.message
 
 
 async def test_labels_and_annotations_follow_the_spec_and_those_of_others_stay(world):

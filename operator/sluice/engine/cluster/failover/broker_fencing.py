@@ -241,8 +241,12 @@ async def _first_decisive_answer(tasks: list[asyncio.Task[tuple[str, str] | None
 
 
 def _controllers(cluster: Cluster, without: int) -> list[NodeStatus]:
-    pools = {pool.name for pool in cluster.spec.node_pools or () if Role.CONTROLLER in pool.roles}
-    return [node for node in cluster.status.nodes if node.pool in pools and node.id != without]
+    """The other controllers. Nodes of removed pools come last: their roles aren't known, but one of them may lead."""
+    roles = {pool.name: pool.roles for pool in cluster.spec.node_pools or ()}
+    others = [node for node in cluster.status.nodes if node.id != without]
+    known = [node for node in others if Role.CONTROLLER in roles.get(node.pool, ())]
+    leftover = [node for node in others if node.pool not in roles]
+    return [*known, *leftover] if known else []
 
 
 def _address(cluster: Cluster, node: NodeStatus) -> str:

@@ -22,6 +22,7 @@ from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.manifests.node import Node
+from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.cluster.failover import lost_kubernetes_nodes
 from sluice.plan.cluster.failover.lost_kubernetes_nodes import (
     KeepLostVolume,
@@ -42,10 +43,14 @@ async def recover_lost_nodes(
     """Delete pods and replace volumes on lost machines where that is safe; return problems for the status."""
     desired = observed.desired
     now, policy = context.clock(), (cluster.spec.failover or Failover()).lost_volume
-    pods = {node.id: objects.get("Pod", node.pod) for node in desired.nodes}
+    # A removed node whose pod is stuck on a lost machine would keep its replicas, or delay its own removal.
+    leftover = [node for node in desired.leftover if objects.get("Pod", node.pod) is not None]
+    nodes: list[Node | LeftoverNode] = [*desired.nodes, *leftover]
+    pods = {node.id: objects.get("Pod", node.pod) for node in nodes}
     health = {id_: pod_health(pod, now)[0] for id_, pod in pods.items()}
-    absent = [node for node in desired.nodes if health[node.id] is not NodeHealth.READY]
-    homeless = [n for n in absent if n.id not in desired.leaving and explain_unschedulable(pods[n.id]) is not None]
+    absent = [node for node in nodes if health[node.id] is not NodeHealth.READY]
+    staying = [node for node in desired.nodes if node in absent and node.id not in desired.leaving]
+    homeless = [node for node in staying if explain_unschedulable(pods[node.id]) is not None]
     try:
         silent = await _force_delete_pods(context, objects, absent, now)
         lost = [
@@ -79,7 +84,7 @@ async def recover_lost_nodes(
 
 
 async def _force_delete_pods(
-    context: Context, objects: ClusterObjects, nodes: Sequence[Node], now: datetime
+    context: Context, objects: ClusterObjects, nodes: Sequence[Node | LeftoverNode], now: datetime
 ) -> set[int]:
     """Delete pods that Kubernetes would leave on lost machines; returns the nodes whose machines don't report."""
     silent = set()

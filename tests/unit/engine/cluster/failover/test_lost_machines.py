@@ -16,6 +16,7 @@ from sluice.engine.cluster.upgrade.restarts import node_states
 from sluice.manifests import labels
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
+from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.problem import Problem
@@ -72,7 +73,9 @@ def make_pod(world: World, number: int, on: str | None, **meta: str) -> Body:
     }
 
 
-async def recover(world: World, pods: dict[int, Body], policy: str = "Replace", **pool: str) -> list[Problem]:
+async def recover(
+    world: World, pods: dict[int, Body], policy: str = "Replace", *, is_removed: bool = False, **pool: str
+) -> list[Problem]:
     cluster = make_cluster(nodePools=[POOL | {"replicas": 3, **pool}], failover={"lostVolume": policy})
     nodes = [Node("demo", "ns", cluster.spec.node_pools[0], number) for number in range(3)]
     objects = ClusterObjects(world.context.kube, cluster)
@@ -83,6 +86,9 @@ async def recover(world: World, pods: dict[int, Body], policy: str = "Replace", 
     identity = ClusterIdentity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
     states = node_states(objects, nodes, {}, {}, NOW)
     desired = DesiredNodes(nodes, {}, Addresses({}, {}, {}))
+    if is_removed:
+        leftover = [LeftoverNode(node.id, node.name, node.pool.name) for node in nodes]
+        desired = DesiredNodes([], {}, desired.addresses, frozenset(range(3)), leftover)
     seen = ObservedCluster(identity, "4.4.0", desired, NodesView({}, [UpgradeNode(state) for state in states]))
     kafka = KafkaView(identity, description=await (await world.admin()).describe_cluster())
     return await recover_lost_nodes(world.context, cluster, objects, seen, kafka)
@@ -127,12 +133,13 @@ async def test_a_silent_machine_keeps_its_pod(world: World, pods: dict[int, Body
     assert list_deleted(world) == []
 
 
+@pytest.mark.parametrize("is_removed", [False, True], ids=["in the spec", "of a removed pool"])
 async def test_a_pod_that_tolerates_a_machine_out_of_service_is_deleted_and_not_forced(
-    world: World, pods: dict[int, Body]
+    world: World, pods: dict[int, Body], is_removed: bool
 ) -> None:
     world.kubernetes.put(machine("2", OFF, ready=False))
     pods[2] = make_pod(world, 2, "2")
-    assert await recover(world, pods) == []
+    assert await recover(world, pods, is_removed=is_removed) == []
     assert list_deleted(world) == [("Pod demo-n-2-0", None)]
 
 
