@@ -420,24 +420,30 @@ class BrokerRemover:
                 if labels.CONTROLLER in stateful_set["metadata"]["labels"]:
                     await self._admin.unregister_controller(broker)
                 # Retire the volume first: without its StatefulSet, an unmarked volume would bring the node back.
-                kept = await self._retire(cluster, names.volume_claim(name))
+                kept = await self._retire(cluster, broker, names.volume_claim(name))
                 await self._objects.delete(stateful_set)
                 message = (
                     f"{name} was removed from the cluster after all of its replicas had moved to other brokers; {kept}"
                 )
                 self._context.events.publish(cluster, "Normal", Reason.BROKER_REMOVED, message)
 
-    async def _retire(self, cluster: Cluster, name: str) -> str:
+    async def _retire(self, cluster: Cluster, broker: int, name: str) -> str:
         claim = self._objects.get("PersistentVolumeClaim", name)
         if claim is None:
             return "it had no volume"
         held = all_held_topics(self._context.index).within(cluster.key)
-        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held:
+        has_strays = any(entry.broker == broker and entry.folders for entry in cluster.status.stray_folders)
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and not has_strays:
             await self._objects.delete(claim)
             return f"its volume {name} was deleted"
         if labels.RETIRED_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
             since = conditions.format_time(self._context.clock())
             await self._objects.patch(claim, {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: since}}})
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held:
+            return (
+                f"its volume {name} is kept, because it has stray folders, which may be the only copy of their "
+                "records. Delete the volume when you no longer need them"
+            )
         if cluster.spec.deletion_policy is DeletionPolicy.DELETE:
             return (
                 f"its volume {name} is kept, because {name_items('topic', held, 'are')} under a RetentionHold. Delete "
