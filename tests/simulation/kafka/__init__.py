@@ -63,7 +63,8 @@ transaction                 transactional id             its state; ``cause`` is
 acl, password, quota        principal; (name, mechanism) the Acl, the Credential or None; the quotas
 ==========================  ===========================  ==========================================================
 
-Other kinds are group config, broker config, replicas, feature, voter, broker, controller and disk full.
+Other kinds are group config, broker config, replicas, feature, voter, broker, controller, stray folder,
+metadata restored and disk full.
 
 **Hooks and faults**
 
@@ -84,6 +85,8 @@ Other kinds are group config, broker config, replicas, feature, voter, broker, c
 - A broker with ``cordoned.log.dirs`` gets no new partitions, and no assignment may include it, even if it has the
   replica. A broker that is down stays as it was (``is_cordoned``). ``unregistered_configs`` has what removed ones left.
 - ``brokers[id].strays``: the folders of replicas that were moved or deleted while the broker was down.
+- ``restore_metadata(back_up_metadata())``: topics and their replicas go back to a backup. Settings, ACLs and the
+  registrations of brokers stay as they are. ``deleted_topic_ids`` has the deletions that the metadata log records.
 - ``stop_controller(node)``, ``start_controller(node)``: without a majority, requests to the controller time out at
   once, and brokers go on describing the brokers and partitions as they were when it was lost.
 - ``produced_bytes_per_second``: each Produce is told to pause for its size. ``verifies_transactions``: false as before

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from tests.simulation.kafka import settings
 from tests.simulation.kafka.answers import answer_request
+from tests.simulation.kafka.backups import BackupActs
 from tests.simulation.kafka.cleaning import clean_partition
 from tests.simulation.kafka.errors import RefusalError
 from tests.simulation.kafka.groups import GroupActs
@@ -74,7 +75,7 @@ class Broker:
     is_cordoned: bool = False
 
 
-class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, SecurityActs):
+class Kafka(TopicActs, ReplicationActs, QuorumActs, BackupActs, GroupActs, TransactionActs, SecurityActs):
     """See the package's docstring."""
 
     def __init__(self, now, random, *, brokers=3, cluster_id=None, config=None):

@@ -18,10 +18,11 @@
 ``balancing.py``   traffic, and rebalances by it; checks of previews, exclusions and the result
 ``requests.py``    the commands for single nodes; checks that a restart happens once, and of the audit log
 ``volumes.py``     volumes that grow by themselves, with the cloud's ``volume_driver.py``; checks of their steps
-``replicas.py``    topics and moves; checks of racks, throttles, stray folders and the metric of lag
+``replicas.py``    topics and moves; checks of racks, throttles and the metric of lag
 ``copying.py``     the time that moves take under the throttle; the check that they don't starve each other
 ``busy_moves.py``  moves of partitions whose traffic competes with them for the throttle
 ``listeners.py``   listeners that are renamed or swapped; checks that advertised addresses lead to their brokers
+``last_copies.py`` controllers that go back to a backup; checks of stray folders and of every record's last copy
 ``removed_ids.py`` removals from the middle of a pool, also during rolls, drains and the loss of a zone
 ``log_levels.py``  log levels; checks that nodes use them, and of their condition
 =================  ==========================================================================================
@@ -38,6 +39,7 @@ from tests.simulation.subjects.production.copying import Copying
 from tests.simulation.subjects.production.drains import BrokerDrains
 from tests.simulation.subjects.production.episodes import Episodes
 from tests.simulation.subjects.production.evictions import Evictions
+from tests.simulation.subjects.production.last_copies import LastCopies
 from tests.simulation.subjects.production.listeners import Listeners
 from tests.simulation.subjects.production.log_levels import LogLevels
 from tests.simulation.subjects.production.outages import Outages
@@ -61,6 +63,7 @@ PRODUCTION = (
     Copying,
     BusyMoves,
     Listeners,
+    LastCopies,
     RemovedIds,
     LogLevels,
 )

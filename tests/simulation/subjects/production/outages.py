@@ -208,6 +208,9 @@ class Outages(Subject):
         """As an autoscaler of volumes does."""
         self._grow(find_claim_name(self._nodes.processes[node].pod))
 
+    def lose_all_machines(self, time):
+        self._lose(sorted({process.machine for process in self._nodes.processes.values()}), time, is_deleted=False)
+
     def _grow(self, name):
         server = self.simulation.kubernetes
         if claim := server.peek("PersistentVolumeClaim", CLUSTER.namespace, name):

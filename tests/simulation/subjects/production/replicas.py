@@ -1,4 +1,4 @@
-"""Topics and their moves; and the checks of racks, throttles, stray folders and the metric of lag."""
+"""Topics and their moves; and the checks of racks, throttles and the metric of lag."""
 
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER
@@ -67,8 +67,6 @@ class Replicas(Subject):
     def _note_change(self, change):
         if change.kind == "replicas":
             self._moved_in[change.subject] = self._cluster.begun
-        elif change.kind == "stray folder":
-            self._check_deletion(change.subject, change.before)
         elif change.kind in ("create topic", "partitions") and change.principal is not None:
             self._check_placement(change.subject, change.before or 0)
 
@@ -112,24 +110,10 @@ class Replicas(Subject):
             check = "Sluice creates no partitions on a broker that ignores the cluster's settings"
             self._cluster.report(check, f"topic {name} has new replicas on {ignoring}")
 
-    def _check_deletion(self, node, stray):
-        topic = self._kafka.topics.get(stray.topic)
-        if topic is not None and topic.id == stray.topic_id:
-            partition = topic.partitions[stray.index]
-            adding = partition.moving[0] if partition.moving else ()
-            if len(partition.isr) + len(adding) < len(partition.replicas):
-                check = "a stray folder is deleted only if its partition is fully in sync, or its topic is deleted"
-                self._cluster.report(check, f"{stray} of broker {node}: {partition.isr} of {partition.replicas}")
-
     def check_calm(self):
         kafka, violate = self._kafka, self.simulation.violate
         if _RATE in kafka.default_config or any(key in one.config for one in kafka.topics.values() for key in _LISTS):
             violate("only moving partitions are throttled", "a throttle is left in the end")
-        for broker in kafka.brokers.values():
-            if broker.strays:
-                violate(
-                    "stray folders whose records are safe are deleted", f"broker {broker.id} has {broker.strays[0]}"
-                )
         racks = {broker.id: broker.rack for broker in kafka.brokers.values()}
         if self._cluster.layout.has_racks:
             for partition in kafka.list_partitions():
