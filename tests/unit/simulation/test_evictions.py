@@ -106,3 +106,19 @@ def test_hung_brokers_of_a_pool_that_has_left_the_spec_may_be_evicted():
         for node in (100, 103):
             simulation.evictions.hang(node=node, time="3h")
         assert list_evictable(simulation) == [100, 103]
+
+
+def test_no_node_is_evicted_while_a_file_that_sluice_cannot_recreate_is_missing():
+    with story("production", THREE_COMBINED_NODES) as simulation:
+        server = simulation.kubernetes
+        simulation.cluster.wait(time="3m")
+        assert list_evictable(simulation) == [0, 1, 2]
+        identity = server.peek("Secret", CLUSTER.namespace, "demo-identity")
+        pod = simulation.cluster.nodes.processes[0].pod
+        [config] = [one["configMap"]["name"] for one in pod["spec"]["volumes"] if one["name"] == "config"]
+        server.merge("Secret", CLUSTER.namespace, "demo-identity", {"data": {"cluster-id": None}})
+        server.delete("ConfigMap", CLUSTER.namespace, config)
+        simulation.cluster.wait(time="3m")
+        assert server.peek("ConfigMap", CLUSTER.namespace, config) is None
+        assert 0 not in list_evictable(simulation)
+        server.merge("Secret", CLUSTER.namespace, "demo-identity", {"data": identity["data"]})

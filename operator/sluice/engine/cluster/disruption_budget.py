@@ -15,7 +15,7 @@ from sluice.engine.cluster.drained_machines import find_awaiting_eviction
 from sluice.engine.cluster.eviction_lock import block_evictions, read_budget, write_budget
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
-from sluice.engine.cluster.pod_templates import find_missing_needs
+from sluice.engine.cluster.pod_templates import note_missing_needs
 from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes, mark_idle_nodes
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import read_kafka_state
@@ -66,7 +66,7 @@ async def protect_existing_nodes(context: Context, objects: ClusterObjects) -> N
     cluster, now = objects.cluster, context.clock()
     if all(body["spec"].get("replicas") == 0 for body in objects.all("StatefulSet")):
         return
-    objects.absent = await find_missing_needs(objects.kube, cluster.namespace, objects.all("StatefulSet"))
+    await note_missing_needs(objects)
     view = add_leftover_nodes(objects, NodesView({}, []), now)
     await tighten_disruption_budget(objects, view.nodes)
     state = None

@@ -21,7 +21,7 @@ from sluice.engine.cluster.keys.company_pki import PresentedCertificates
 from sluice.engine.cluster.keys.node_certificate_modes import NodeKeys
 from sluice.engine.cluster.node_properties import build_properties, ensure_properties
 from sluice.engine.cluster.objects import ClusterObjects
-from sluice.engine.cluster.pod_templates import find_missing_needs
+from sluice.engine.cluster.pod_templates import note_missing_needs
 from sluice.engine.cluster.step_values import DesiredNodes
 from sluice.engine.cluster.tls_routes import GatewayRoutes, RoutesResult
 from sluice.engine.cluster.token_keys import read_token_keys
@@ -31,7 +31,6 @@ from sluice.engine.runtime.settings import Settings
 from sluice.manifests import labels, names, node_files, pdb_and_network_policies, revision, services, statefulset
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
-from sluice.manifests.pods import PodDependency, own_needs_of
 from sluice.plan.certificates import node_names
 from sluice.plan.cluster import broker_config, volumes
 from sluice.plan.cluster.addresses import (
@@ -147,7 +146,7 @@ class NodeBuilder:
                 stateful_sets[node.id] = self._stateful_set(node, files, version)
             elif (present := self._objects.get("StatefulSet", node.name)) is not None:
                 stateful_sets[node.id] = present
-        await self._note_missing_needs(stateful_sets.values())
+        await note_missing_needs(self._objects, stateful_sets.values())
         return desired
 
     @contextmanager
@@ -206,14 +205,6 @@ class NodeBuilder:
     def _is_mounted(self, node: Node, config: Body) -> bool:
         present = self._objects.get("StatefulSet", node.name)
         return present is not None and config["metadata"]["name"] in statefulset.files_of(present)
-
-    async def _note_missing_needs(self, wanted: Iterable[Body]) -> None:
-        """Find the objects without which pods of the wanted, present or previous templates couldn't start."""
-        objects = self._objects
-        before = [template for body in objects.all("StatefulSet") for template in revision.templates_of(body)]
-        bodies = [*wanted, *before]
-        own = {need for body in bodies for need in own_needs_of(body) if not _is_usable(objects, need)}
-        objects.absent = await find_missing_needs(objects.kube, self._cluster.namespace, bodies) | own
 
     def _stateful_set(self, node: Node, files: statefulset.NodeFileSources, version: str) -> Body:
         spec = self._cluster.spec
@@ -344,12 +335,6 @@ class NodeBuilder:
             token_keys=names.token_keys(self._cluster.name) if self._tokens and node.is_broker else None,
             listeners_secret=names.listeners_secret(node.name) if self._keys.reloads and node.is_broker else None,
         )
-
-
-def _is_usable(objects: ClusterObjects, need: PodDependency) -> bool:
-    """Whether an object that Sluice creates for a pod exists. A claim doesn't count while it is marked as retired."""
-    body = objects.get(need.kind, need.name)
-    return body is not None and labels.RETIRED_ANNOTATION not in (body["metadata"].get("annotations") or {})
 
 
 def nodes_present(objects: ClusterObjects) -> dict[int, str]:

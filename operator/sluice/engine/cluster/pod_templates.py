@@ -16,8 +16,10 @@ from typing import Any, Final
 from sluice.api.cluster import NodePool
 from sluice.api.containers import OWN_VOLUMES
 from sluice.api.pods import PodTemplate
+from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.manifests import labels, revision
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.pods import PodDependency, needs_of, own_needs_of
@@ -106,6 +108,20 @@ def _place_in_spec(field: str, where: str) -> str:
             number = f"[{int(path_match[1]) - own}]" if path_match.groups() else ""
             return f"{where}.{name}{number}{in_pod[path_match.end() :]}"
     return f"{where}.{in_pod}"
+
+
+async def note_missing_needs(objects: ClusterObjects, wanted: Iterable[Body] = ()) -> None:
+    """Set ``objects.absent`` to the objects that pods of the ``wanted``, present or previous templates would lack."""
+    before = [template for body in objects.all("StatefulSet") for template in revision.templates_of(body)]
+    bodies = [*wanted, *before]
+    own = {need for body in bodies for need in own_needs_of(body) if not _is_usable(objects, need)}
+    objects.absent = await find_missing_needs(objects.kube, objects.cluster.namespace, bodies) | own
+
+
+def _is_usable(objects: ClusterObjects, need: PodDependency) -> bool:
+    """Whether an object that Sluice creates for a pod exists. A claim doesn't count while it is marked as retired."""
+    body = objects.get(need.kind, need.name)
+    return body is not None and labels.RETIRED_ANNOTATION not in (body["metadata"].get("annotations") or {})
 
 
 async def find_missing_needs(

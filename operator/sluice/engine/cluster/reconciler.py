@@ -314,7 +314,9 @@ class ClusterReconciler:
     async def _decide_restart(
         self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView
     ) -> NodeDecision:
-        decided = await decide_upgrade_step(self._context, self._watches, self._probing, cluster, observed, kafka)
+        decided = await decide_upgrade_step(
+            self._context, self._watches, self._probing, cluster, objects, observed, kafka
+        )
         return await self._pauses.delay_restart(objects, kafka, decided)
 
     async def _clean_strays(

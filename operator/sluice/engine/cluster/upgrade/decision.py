@@ -21,7 +21,7 @@ from sluice.engine.cluster.upgrade.restarts import find_cold_brokers, node_state
 from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
-from sluice.manifests import node_files, revision
+from sluice.manifests import names, node_files, revision
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import revision_of
@@ -52,6 +52,7 @@ async def decide_upgrade_step(
     watches: UpgradeWatches,
     probing: ProbeTargets,
     cluster: Cluster,
+    objects: ClusterObjects,
     observed: ObservedCluster,
     kafka: KafkaView,
 ) -> NodeDecision:
@@ -75,7 +76,7 @@ async def decide_upgrade_step(
         permission=restart_permission(cluster, now),
         vetoes=list_restart_vetoes(observed, kafka, back),
         measured_before=measured(now - _BASELINE) if measured and may_begin else {},
-        leftover=view.leftover,
+        leftover=[_observe_pod(objects, node) for node in view.leftover],
         returning=returning,
         gaining=kafka.gaining,
     )
@@ -185,7 +186,8 @@ def view_revisions(
             and _is_half_restarted(objects, node, present[node.id])
         )
         member = replace(
-            _observe_pod(objects, node, replace(state, leaving=node.id in leaving)),
+            _observe_pod(objects, replace(state, leaving=node.id in leaving)),
+            pool=node.pool.name,
             why_target=None if exempt else _why_target(bodies.get(node.id), wanted),
             target_lacks=explain_missing_needs(wanted, objects.absent),
             rolling_back=assignment is RevisionAssignment.ROLL_BACK or is_half_back,
@@ -238,16 +240,16 @@ def _build(
     )
 
 
-def _observe_pod(objects: ClusterObjects, node: Node, state: NodeState) -> UpgradeNode:
+def _observe_pod(objects: ClusterObjects, state: NodeState) -> UpgradeNode:
     """A node with all that its pod shows, whatever its revisions are."""
-    pod, recovery = objects.get("Pod", node.pod), objects.recoveries.get(node.name)
-    obstacle = find_obstacle(pod, objects.delays.get(node.name))
+    pod = objects.get("Pod", names.pod(state.name))
+    recovery = objects.recoveries.get(state.name)
+    obstacle = find_obstacle(pod, objects.delays.get(state.name))
     ended = last_termination(kafka_status(pod)).get("finishedAt")
     # The container's disk or machine, and not Kafka, may be why it ended last.
     crashed = not infrastructure_failure_time(pod)
     return UpgradeNode(
         node=state,
-        pool=node.pool.name,
         ready_since=serving_since(pod),
         unready_since=unready_since(pod),
         progress_at=None if recovery is None else recovery.at,

@@ -94,14 +94,14 @@ class ObservedUpgrade:
     permission: RestartPermission = ALWAYS
     vetoes: Mapping[int, str] = field(default_factory=dict)
     measured_before: Mapping[int, ProbeResults] = field(default_factory=dict)
-    leftover: Sequence[NodeState] = ()
+    leftover: Sequence[UpgradeNode] = ()
     returning: str | None = None
     gaining: Collection[int] = ()
 
     @property
     def all_nodes(self) -> list[UpgradeNode]:
         """The members, and the leftover nodes, which never get the new revision."""
-        return [*self.members, *(UpgradeNode(node) for node in self.leftover)]
+        return [*self.members, *self.leftover]
 
 
 @dataclass(frozen=True)
@@ -262,7 +262,8 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
     # A node may get a new address while the rest of a release waits for the next window.
     is_urgent = any(member.why_target is not None and not member.release_only for member in state.members)
     permitted = record.cause is not UpgradeCause.RELEASE or record.at_once or state.permission.open or is_urgent
-    chosen = plan_restart([*candidates, *state.leftover], state.kafka, vetoes=state.vetoes if permitted else {})
+    leftover = [member.node for member in state.leftover]
+    chosen = plan_restart([*candidates, *leftover], state.kafka, vetoes=state.vetoes if permitted else {})
     if isinstance(chosen, RestartNode):
         if not permitted and chosen.node.id not in broken:
             if state.permission.forced:
@@ -437,7 +438,8 @@ def _decide_restarts(state: ObservedUpgrade) -> RestartNode | RestartWait | Node
             node = dataclasses.replace(node, health=NodeHealth.STUCK)
             back.add(node.id)
         nodes.append(node)
-    return plan_restart([*nodes, *state.leftover], state.kafka, back, state.vetoes)
+    leftover = [member.node for member in state.leftover]
+    return plan_restart([*nodes, *leftover], state.kafka, back, state.vetoes)
 
 
 def _share(state: ObservedUpgrade, upgraded: Sequence[UpgradeNode]) -> str:

@@ -196,7 +196,7 @@ class Fleet:
             permission=self.permission,
             vetoes=self.vetoes,
             gaining=self.gaining,
-            leftover=self.leftover,
+            leftover=[UpgradeNode(node) for node in self.leftover],
         )
         return steps.plan_upgrade_step(self.record, seen, POLICY, self.now)
 
