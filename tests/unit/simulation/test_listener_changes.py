@@ -1,8 +1,13 @@
 """Stories of listeners that leave the spec while brokers still advertise them."""
 
+import random
+
+import pytest
+
 from sluice.api.objects import Key
 from tests.simulation.history import story
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from tests.simulation.subjects.endpoints.listeners import DrawnListener, Login
 from tests.simulation.subjects.users.credentials import read_secret
 
 SEED = 3
@@ -51,3 +56,33 @@ def test_a_renamed_listener_that_keeps_its_node_ports_stays_reachable_through_a_
         await_rollback(simulation)
         assert simulation.kubernetes.peek("Service", CLUSTER.namespace, "demo-outside-bootstrap") is None
         assert simulation.listeners.list_published() == {"outside": "nodes.example.com:30000"}
+
+
+def route_to(prefix):
+    hosts = {"bootstrapHost": f"{prefix}.own.example.com", "brokerHost": f"{prefix}-{{nodeId}}.own.example.com"}
+    return {"type": "TLSRoute", "port": 9093, "tlsRoute": {"parentRefs": [{"name": "own"}], **hosts}}
+
+
+@pytest.mark.parametrize(("prefix", "routes"), [("other", {"tls", "renamed"}), ("tls", {"renamed"})])
+def test_a_rollback_would_find_the_routes_and_the_trusted_root_of_a_renamed_listener(prefix, routes):
+    with story("endpoints", 1) as simulation:
+        cluster, server = simulation.cluster, simulation.kubernetes
+        source = cluster.company.draw_source(random.Random(1), ["*.own.example.com"])  # noqa: S311
+        login = Login({"authentication": "TLS"}, Key("User", "shop", "app"))
+        original = {"tls": DrawnListener("tls", route_to("tls"), login, source, {})}
+        cluster.apply(original, {})
+        trusted = read_secret(server.peek("Secret", CLUSTER.namespace, "demo-ca-cert"))["ca.crt"]
+        assert trusted.count("BEGIN CERTIFICATE") > 1
+
+        renamed = {"name": "renamed", **route_to(prefix)}
+        soak = {"canary": {"soakSeconds": 86400}, "soakSeconds": 86400}
+        assert simulation.apply(*CLUSTER, cluster.spec | {"listeners": [renamed], "upgrade": soak})
+        cluster.listeners = {}
+        simulation.renewals.note_change(original)
+        simulation.wait(30)
+        simulation.skip(3 * 3600, looks=3)
+        found = server.peek_all("TLSRoute", CLUSTER.namespace)
+        assert {route["metadata"]["labels"]["sluice.dev/listener"] for route in found} == routes
+        assert cluster.routing.reach(f"{prefix}-0.own.example.com", 443, from_inside=False)[1] == 9093
+        assert read_secret(server.peek("Secret", CLUSTER.namespace, "demo-ca-cert"))["ca.crt"] == trusted
+        cluster.apply(original, {})

@@ -73,6 +73,7 @@ class Routing:
         for target in (one.get("targetPort") for one in spec["ports"] if one.get(field) == port):
             for pod in self._list("Pod"):
                 ports = {one["name"]: one["containerPort"] for one in pod["spec"]["containers"][0]["ports"]}
+                ports |= {number: number for number in ports.values()}
                 if matches_labels({"matchLabels": spec["selector"]}, pod["metadata"]["labels"]) and target in ports:
                     return pod, ports[target]
         raise ConnectionFailedError(f"no Service leads from the {field} {port} to a pod")

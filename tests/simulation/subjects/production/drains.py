@@ -255,6 +255,6 @@ class BrokerDrains(Subject):
         ).items():
             if any("cordoned" in key for key in config):
                 self.simulation.violate("no cordon is left behind", f"broker {node} has {config}")
-        for node in self._emptied:
+        for node in self._emptied & kafka.brokers.keys():  # one that had also left the spec is gone
             if not kafka.list_partitions(node):
                 self.simulation.violate("an undrained broker gets replicas back", f"broker {node} has none")
