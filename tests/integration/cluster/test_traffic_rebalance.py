@@ -16,6 +16,7 @@ from sluice.api.base import API_VERSION
 from sluice.api.placement import REBALANCE_ANNOTATION
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.replicas.traffic_meter import MEASURING, TrafficMeter
+from sluice.engine.runtime.partition_traffic import ClusterTraffic
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import NewTopic, TopicPartition
@@ -82,6 +83,7 @@ async def clean_once(admin: KafkaAdmin, topic: str, key: str, value: str) -> Non
 
 
 async def test_the_measured_traffic_is_what_was_written_whatever_kafka_removes(here: World, four: KafkaCluster) -> None:
+    here.context.traffic = ClusterTraffic(here.context)  # without the samples that the reconciler has taken
     admin, meter = here.connect(ConnectionSettings(())), TrafficMeter(here.context)
     cluster: Any = here.index.resource(here.cluster)
     names = ("plain", "expiring", "compacted", "compressed", "transactional")
