@@ -352,6 +352,19 @@ class Metrics:
         self.forget_lag(owner)
         self.topic_sampled.forget(owner)
         self.topic_misplaced.forget(owner)
+        of_clusters = (
+            self.disk_size,
+            self.disk_free,
+            self.disk_growth_left,
+            self.follower_lag,
+            self.stray_bytes,
+            self.leaders_astray,
+            self.replicas_to_move,
+            self.partitions_on_too_few_racks,
+        )
+        for gauge in of_clusters:
+            if self.has(owner, gauge):
+                self.replace(owner, gauge, {})
 
     def forget_lag(self, owner: Key) -> None:
         """Remove a group's lag and dead-letter series while they can't be measured: old values would mislead."""

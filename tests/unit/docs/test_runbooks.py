@@ -97,6 +97,7 @@ NOT_FROM_KAFKA: Final = {
     "sluice_certificate_not_after_timestamp_seconds",
     "sluice_certificate_renewal_timestamp_seconds",
     "sluice_disk_growth_left_bytes",
+    "sluice_disk_measured",
     "sluice_kubernetes_requests_total",
     "sluice_last_successful_reconcile_timestamp_seconds",
     "sluice_leader",

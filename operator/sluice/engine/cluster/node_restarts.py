@@ -14,6 +14,7 @@ from sluice.engine.cluster.status import PHASES
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster
 from sluice.engine.cluster.upgrade.restarts import delete_former_pod, write_template
 from sluice.engine.runtime.reconciler import Context
+from sluice.observability.metrics import Labels
 from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
 
@@ -28,7 +29,7 @@ async def restart_next_node(
     decided = await _restart_on_request(context, objects, observed, kafka, decided)
     cluster = objects.cluster
     if decided.makes_progress:
-        progress = {(cluster.namespace, cluster.name): context.clock().timestamp()}
+        progress: dict[Labels, float] = {(cluster.namespace, cluster.name): context.clock().timestamp()}
         context.metrics.replace(cluster.key, context.metrics.roll_progress, progress)
     match decided.step:
         case RecordUpgrade(status=changed, message=message, warning=warning) if message:

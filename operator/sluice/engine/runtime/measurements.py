@@ -19,6 +19,7 @@ from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.plan.standby.status import update_standby
 
 MEASURED_CONDITIONS: Final[Mapping[str, Sequence[ConditionType]]] = {
+    "MessagingCluster": (ConditionType.VOLUMES_CAN_GROW, ConditionType.LOG_LEVELS_APPLIED),
     "Topic": (
         ConditionType.KEPT_UNTIL_CONSUMED,
         ConditionType.FLOOR_KEPT,
@@ -78,7 +79,7 @@ def clear_measured_fields(status: Status) -> Status:
             progress = progress.model_copy(update={"records_per_second": 0, "seconds_left": None})
             return status.model_copy(update={"progress": progress})
         case MessagingClusterStatus():
-            return status.model_copy(update={"brokers": None, "restore": _clear_restore(status.restore)})
+            return status.model_copy(update={"brokers": None, "storage": [], "restore": _clear_restore(status.restore)})
     return status
 
 

@@ -1721,6 +1721,18 @@ spec:
         description: '{{ $value | humanizePercentage }} of the disk is free. The disk is either nearly full, or will be full
           within three days at the rate of the last few hours. A broker stops when its disk is full.'
         runbook_url: https://docs.example/runbooks/SluiceDiskFilling.md
+    - alert: SluiceDiskNotMeasured
+      expr: "count by (namespace, cluster) (\n  max by (namespace, cluster, broker) (max_over_time(sluice_disk_measured[15m]))\
+        \ == 0\n  and on (namespace, cluster, broker) sluice_disk_measured\n)\n"
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: Sluice can''t measure the disks of brokers'
+        description: Sluice can't warn you before these disks are full, or expand their volumes in time. Either a broker or
+          Kafka doesn't respond, or the cluster is paused or can't be reconciled. The cluster's Ready condition reports the
+          cause.
+        runbook_url: https://docs.example/runbooks/SluiceDiskNotMeasured.md
     - alert: SluiceVolumesCannotGrow
       expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{type="VolumesCanGrow", status="False"})
 
