@@ -183,6 +183,7 @@ SUITES: Final = (
                 "cluster/test_broker_fencing.py",
                 "cluster/test_leaders.py",
                 "cluster/test_log_levels.py",
+                "cluster/test_stray_folder_rescue.py",
                 "cluster/test_stray_folders.py",
                 "support/test_broker_entrypoint.py",
                 "support/test_broker_tools.py",

@@ -218,6 +218,18 @@ groups:
             them. A broker stops when its disk is full. The cluster's VolumesCanGrow condition lists the volumes and the
             cause.
           runbook_url: docs/runbooks/SluiceVolumesCannotGrow.md
+      - alert: SluiceStrayFoldersKept
+        expr: |
+          max by (namespace, cluster, broker) (sluice_stray_bytes) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Broker {{ $labels.broker }} of {{ $labels.namespace }}/{{ $labels.cluster }} has stray folders that Sluice doesn't delete"
+          description: >-
+            The folders contain replicas that Kafka no longer uses, and may be the only copy of their records. The
+            cluster's status.strayFolders field lists the folders, and why they are kept.
+          runbook_url: docs/runbooks/SluiceStrayFoldersKept.md
       - alert: SluiceReconcileFailing
         expr: |
           sum by (kind) (increase(sluice_reconciles_total{outcome="error"}[15m])) > 2

@@ -32,6 +32,7 @@ rules:
     verbs: [get]
   {{- else }}
   # Whether a Kafka node's machine is lost, and its volume with it. Without these rights nothing follows from that.
+  # Also whether a volume has outlived its claim.
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list]

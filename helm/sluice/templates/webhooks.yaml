@@ -235,8 +235,8 @@ webhooks:
     sideEffects: None
     # Above what the operator gives the API server to say what somebody may do.
     timeoutSeconds: 10
-  # Records who rotates a cluster's certificates or CAs. Checks and records who restarts a node, or drains a broker.
-  # Checks the options of a rebalance. A plain token needs no operator.
+  # Records who rotates a cluster's certificates or CAs. Checks and records who restarts a node, drains a broker
+  # or deletes stray folders. Checks the options of a rebalance. A plain token needs no operator.
   - name: guard-messagingclusters.sluice.dev
     admissionReviewVersions: [v1]
     clientConfig:
@@ -258,7 +258,7 @@ webhooks:
           (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/rotate-' + name].orValue('') : '') !=
           (oldObject != null && has(oldObject.metadata.annotations) ?
           oldObject.metadata.annotations[?'sluice.dev/rotate-' + name].orValue('') : '')) ||
-          ['restart', 'restart-by', 'drain', 'drain-by'].exists(name,
+          ['restart', 'restart-by', 'drain', 'drain-by', 'delete-stray', 'delete-stray-by'].exists(name,
           (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/' + name].orValue('') : '') !=
           (oldObject != null && has(oldObject.metadata.annotations) ?
           oldObject.metadata.annotations[?'sluice.dev/' + name].orValue('') : ''))

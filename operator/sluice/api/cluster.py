@@ -47,7 +47,8 @@ from sluice.api.replay_policy import ReplayPolicy
 from sluice.api.restore import RestoreFrom, RestoreStatus
 from sluice.api.retention import Retention
 from sluice.api.schema import SchemaRegistry
-from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
+from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders, BrokerVolume
+from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, StrayDeletion
 from sluice.api.tenant import Tenant
 from sluice.api.topic import DeletionPolicy
 from sluice.api.upgrade import FINALIZE_ANNOTATION, FeatureChange, Upgrade, UpgradeStatus
@@ -381,6 +382,11 @@ class MessagingClusterStatus(Status):
         "the disk has enough free space again. A broker has no entry while Sluice can't measure its disk.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["broker"]},
     )
+    volumes: list[BrokerVolume] = Field(
+        default_factory=list,
+        description="The volumes that contain brokers' records. Neither retention nor an Erasure removes records from "
+        "a volume that no broker uses.",
+    )
     stray_folders: list[BrokerStrayFolders] = Field(
         default_factory=list,
         description="Brokers that have stray folders (leftover data of moved or deleted replicas), and brokers whose "
@@ -434,6 +440,10 @@ class MessagingClusterStatus(Status):
     )
     restart: RequestedRestart | None = Field(
         default=None, description=f"The latest request to restart one node with the annotation `{RESTART_ANNOTATION}`."
+    )
+    stray_deletion: StrayDeletion | None = Field(
+        default=None,
+        description=f"The latest request to delete stray folders with the annotation `{DELETE_STRAY_ANNOTATION}`.",
     )
     node_audit: NodeAudit | None = Field(
         default=None, description="Requested restarts and drains that Sluice records in the audit log."

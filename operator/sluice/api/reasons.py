@@ -91,6 +91,7 @@ class Reason(StrEnum):
     LATE_RECORDS = "LateRecords"
     FUTURE_RECORDS = "FutureRecords"
     TIERED_STORAGE = "TieredStorage"
+    UNCHECKED_DISKS = "UncheckedDisks"
     UNSAFE_REPLICATION = "UnsafeReplication"
     NOT_IDEMPOTENT = "NotIdempotent"
     NOT_TRANSACTIONAL = "NotTransactional"

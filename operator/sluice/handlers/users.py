@@ -16,6 +16,7 @@ from sluice.api.node_audit import DRAIN_BY
 from sluice.api.node_restart import RESTART_ANNOTATION, RESTART_BY
 from sluice.api.restarts import MOST_WORKLOADS, NOT_RESTARTED_ANNOTATION, RESOURCES
 from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
+from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, DELETE_STRAY_BY
 from sluice.handlers.admission import FORBIDDEN, ReviewedAction, enforce_verdict, is_allowed, keep_annotation
 from sluice.kube.client import Kube
 from sluice.plan.admission_of_request_annotations import annotations_of, find_secret_to_authorize, review_key_requests
@@ -41,6 +42,7 @@ async def guard_cluster(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> No
     enforce_verdict(review_node_requests(body, old), kwargs["warnings"], code=FORBIDDEN)
     enforce_verdict(review_rebalance_request(body, old), code=FORBIDDEN)
     records = {subject.annotation: subject.asked_by for subject in Subject} | {RESTART_ANNOTATION: RESTART_BY}
+    records[DELETE_STRAY_ANNOTATION] = DELETE_STRAY_BY
     record_key_requesters(body, old, who, patch, records)
     keep_annotation(body, patch, DRAIN_BY, record_drain_requesters(annotations_of(body), annotations_of(old), who))
 

@@ -46,6 +46,8 @@ class AuditFact(StrEnum):
     """A node's pod was deleted at a user's request (`job` is the MessagingCluster)."""
     DRAIN_REQUESTED = "DrainRequested"
     UNDRAIN_REQUESTED = "UndrainRequested"
+    STRAY_DELETION_REQUESTED = "StrayDeletionRequested"
+    """Stray folders are about to be deleted at a user's request (`job` is the MessagingCluster)."""
     LOGIN_ROTATED = "LoginRotated"
     """A User got a new login (`job` is the User)."""
     LOGINS_REVOKED = "LoginsRevoked"

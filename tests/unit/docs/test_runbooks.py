@@ -85,6 +85,10 @@ SHOWN_WITH_KAFKA: Final = {
     "sluice_probe_errors_total": _PROBE,
     "sluice_replay_offsets_done": _REDRIVE,
     "sluice_replicas_to_move": _NODES,
+    "sluice_stray_bytes": (
+        "tests/integration/cluster/test_stray_folder_rescue.py"
+        "::test_a_kept_folder_is_rescued_as_the_runbook_says_and_then_deleted_on_request"
+    ),
     "sluice_replication_lag_records": (
         "tests/integration/cluster/test_follower_lag.py"
         "::test_the_lag_of_a_throttled_follower_is_counted_in_records_until_it_has_caught_up"

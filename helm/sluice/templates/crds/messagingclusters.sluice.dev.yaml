@@ -3992,6 +3992,36 @@ spec:
                 x-kubernetes-list-map-keys:
                 - broker
                 x-kubernetes-list-type: map
+              volumes:
+                description: The volumes that contain brokers' records. Neither retention nor an Erasure removes records from
+                  a volume that no broker uses.
+                items:
+                  description: A volume that contains a broker's records.
+                  properties:
+                    broker:
+                      description: Kafka's node id.
+                      type: integer
+                      format: int64
+                    claim:
+                      description: Name of the PersistentVolumeClaim.
+                      type: string
+                    persistentVolume:
+                      type: string
+                      description: Name of the PersistentVolume. Not set until the claim is bound.
+                    state:
+                      description: '`InUse`: the volume belongs to a broker of the cluster. `Retired`: the broker was removed,
+                        and its claim was kept. `Released`: the claim was deleted, but its PersistentVolume still exists.'
+                      enum:
+                      - InUse
+                      - Retired
+                      - Released
+                      type: string
+                  required:
+                  - broker
+                  - claim
+                  - state
+                  type: object
+                type: array
               strayFolders:
                 description: Brokers that have stray folders (leftover data of moved or deleted replicas), and brokers whose
                   disks Sluice can't check for them.
@@ -4010,6 +4040,36 @@ spec:
                     size:
                       type: string
                       description: Size of the records in these folders.
+                    topics:
+                      type: integer
+                      description: Number of topics that these folders belong to. Not set while Sluice can't check the disk.
+                      format: int64
+                    largest:
+                      description: The largest folder of each topic, followed by the other folders. The status lists at most
+                        200 folders for all brokers together.
+                      items:
+                        description: A stray folder on a broker's disk.
+                        properties:
+                          name:
+                            description: Name of the directory in `/var/lib/kafka/data`.
+                            type: string
+                          topic:
+                            description: Name of the topic. Kafka shortens a very long name.
+                            type: string
+                          partition:
+                            description: Number of the partition.
+                            type: integer
+                            format: int64
+                          size:
+                            description: Size of the records in the folder.
+                            type: string
+                        required:
+                        - name
+                        - topic
+                        - partition
+                        - size
+                        type: object
+                      type: array
                     message:
                       description: Why the stray folders haven't been deleted, or why Sluice can't check the disk for them.
                       type: string
@@ -4781,6 +4841,40 @@ spec:
                 required:
                 - request
                 - requestedAt
+                - state
+                type: object
+              strayDeletion:
+                description: The latest request to delete stray folders with the annotation `sluice.dev/delete-stray`.
+                properties:
+                  request:
+                    description: The value of the annotation `sluice.dev/delete-stray`.
+                    type: string
+                  by:
+                    type: string
+                    description: The user who requested the deletion.
+                  state:
+                    description: '`Waiting`: nothing has been deleted yet. `Deleting`: the audit log contains the request,
+                      and the deletion has started. `Deleted`: all of the folders are gone. `Refused`: the request has ended,
+                      and nothing was deleted. `Stopped`: the request has ended during the deletion, and some folders may
+                      remain.'
+                    enum:
+                    - Waiting
+                    - Deleting
+                    - Deleted
+                    - Refused
+                    - Stopped
+                    type: string
+                  message:
+                    type: string
+                    description: What the deletion is waiting for, or why it was refused or stopped.
+                  handled:
+                    description: Hashes of the last 100 values of the annotation. If one of these values is set again, for
+                      example by a GitOps tool, nothing is deleted.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - request
                 - state
                 type: object
               nodeAudit:

@@ -58,6 +58,7 @@ RUNBOOKS: Final = {
         Reason.REGISTRY_REFUSED,
     ),
     "SluiceSchemaRegistryUnreachable": (Reason.REGISTRY_UNREACHABLE,),
+    "SluiceStrayFoldersKept": (Reason.STRAY_FOLDERS,),
     "SluiceUnconsumedAtRisk": (Reason.UNCONSUMED_AT_RISK,),
     "SluiceVolumesCannotGrow": (
         Reason.VOLUME_LIMIT_NEAR,

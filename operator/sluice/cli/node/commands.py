@@ -24,7 +24,8 @@ Timeout = Annotated[
 
 def register(app: typer.Typer) -> None:
     """Add the group ``node`` to ``app``."""
-    add_commands(add_group(app, "node", "Restart, drain or remove one Kafka node."), restart, drain, undrain, remove)
+    group = add_group(app, "node", "Restart, drain or remove one Kafka node, or delete its stray folders.")
+    add_commands(group, restart, drain, undrain, remove, delete_stray)
 
 
 def restart(
@@ -114,3 +115,27 @@ def remove(
 
     request = NodeRequest(cluster, node, not no_wait, timeout, context)
     raise typer.Exit(run_remove(request, output.value if output else None, namespace, context))
+
+
+def delete_stray(
+    cluster: ClusterName,
+    node: NodeName,
+    folders: Annotated[
+        list[str],
+        typer.Argument(metavar="FOLDER...", help="Names of the folders, as status.strayFolders lists them."),
+    ],
+    *,
+    timeout: Timeout = 600,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Permanently delete stray folders that Sluice keeps on a broker, even if no other copy of their records exists.
+
+    The exit code is 0 when the folders are deleted, 1 if Sluice refuses or stops the deletion, and 3 if the deletion
+    takes longer than --timeout.
+    """
+    from sluice.cli.node.delete_stray import run_delete_stray
+    from sluice.cli.node.request import NodeRequest
+
+    request = NodeRequest(cluster, node, wait=True, seconds=timeout, context=context)
+    raise typer.Exit(run_delete_stray(request, folders, namespace, context))

@@ -62,6 +62,7 @@ from sluice.engine.cluster.step_values import (
     ReplicaProgress,
     StrayFoldersView,
 )
+from sluice.engine.cluster.stray_deletion import delete_requested_strays
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.cluster.token_keys import TokenKeys
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
@@ -71,6 +72,7 @@ from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
 from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.runtime import conditions
+from sluice.engine.runtime.broker_volumes import add_broker_volumes
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.import_requests import InventoryRequests
@@ -232,6 +234,7 @@ class ClusterReconciler:
         decided = await restart_next_node(context, objects, observed, kafka, decide)
         async with _update_budget(objects, observed, kafka, decided, context.clock()):
             lost = await objects.attempt_step(recover_lost_nodes(context, cluster, objects, observed, kafka), [])
+            cluster = await delete_requested_strays(context, cluster, kafka, self._strays.forget)
             strays = await self._clean_strays(cluster, objects, observed, kafka, decided)
             kafka = replace(kafka, clearing=strays.clearing)
             replicas = await self._move_replicas(cluster, objects, observed, kafka, decided)
@@ -242,6 +245,7 @@ class ClusterReconciler:
 
         requests = await report_node_requests(context, objects, kafka, decided)
         cluster = requests.store_in(cluster)
+        cluster = await add_broker_volumes(context.kube, cluster, objects.all("PersistentVolumeClaim"))
         report = ClusterReport(
             observed,
             kafka,

@@ -37,6 +37,7 @@ from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade, SoakNodes
 from sluice.plan.handover.closure import ClusterClosure, was_demoted
 from sluice.plan.problem import Problem
+from sluice.plan.replicas.listed_stray_folders import limit_listed_folders
 from sluice.plan.replicas.rebalance_admission import read_rebalance_token
 from sluice.plan.restore.result import RestoreResult
 from sluice.plan.text import format_count, is_or_are, join_sentences
@@ -344,7 +345,9 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         removed_ids=list(report.observed.removed_ids),
         listeners=list_listener_statuses(cluster.spec.listeners, before.listeners, desired.addresses, desired.served),
         storage=add_full_disks(kafka.storage or (), full),
-        stray_folders=list(report.strays.entries),
+        volumes=before.volumes,
+        stray_folders=limit_listed_folders(report.strays.entries),
+        stray_deletion=before.stray_deletion,
         unclean_elections=list(kafka.elections.records if kafka.elections else before.unclean_elections),
         ca_secret_name=names.ca_cert_secret(cluster.name),
         logins=kafka.identity.logins or None,

@@ -223,7 +223,8 @@ class StrayFolderCleaner:
         has_more = StrayVerdict.COMPARING in verdicts or (disk.deleted and StrayVerdict.DELETE in verdicts)
         if has_more and not disk.failure:
             return _Check(start, now, entry, size, clearing=True, not_continued=not_continued)
-        if entry != before:
+        # The status may list fewer folders than this entry does.
+        if before is None or entry.message != before.message:
             events.publish(cluster, "Warning", Reason.STRAY_FOLDERS, entry.message)
         interval = _AGAIN if waits else _choose_interval(disk.last, entry)
         return _Check(start, now + interval, entry, size, waits, failing_since, interval, not_continued)

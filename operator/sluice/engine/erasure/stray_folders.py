@@ -1,4 +1,4 @@
-"""Asks brokers for stray folders of an erased topic: neither compaction nor retention reaches the records in them."""
+"""Finds stray folders of an erased topic, and unused volumes: neither compaction nor retention reaches these."""
 
 from __future__ import annotations
 
@@ -8,12 +8,14 @@ from collections.abc import Iterable
 from sluice.api.cluster import Role
 from sluice.api.erasure import Copy
 from sluice.api.objects import Cluster, InvalidSpecError, Key
+from sluice.api.storage_status import BrokerVolume, BrokerVolumeState
+from sluice.engine.runtime.broker_volumes import find_broker_volumes
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.supervisors import SupervisorError, Supervisors
-from sluice.manifests import names
-from sluice.plan.erasure.key_copy_locations import list_stray_copies
+from sluice.manifests import labels, names
+from sluice.plan.erasure.key_copy_locations import list_stray_copies, list_volume_copies
 from sluice.plan.replicas.stray_folders import StrayFolder
 
 
@@ -30,21 +32,26 @@ async def find_stray_copies(context: Context, clusters: Iterable[Key], topic: st
         except InvalidSpecError:
             return [Copy(where=str(key), why="its spec can't be read, so Sluice didn't check for stray folders")]
         if cluster is not None and cluster.spec.external is None:
-            return list_stray_copies(topic, await _ask_brokers(context, context.supervisors, cluster))
+            claims = await context.kube.list("v1", "PersistentVolumeClaim", key.namespace, {labels.CLUSTER: key.name})
+            volumes = await find_broker_volumes(context.kube, cluster, claims)
+            disks = await _ask_brokers(context, context.supervisors, cluster, volumes)
+            return [*list_stray_copies(topic, disks), *list_volume_copies(topic, volumes)]
     return []
 
 
 async def _ask_brokers(
-    context: Context, supervisors: Supervisors, cluster: Cluster
+    context: Context, supervisors: Supervisors, cluster: Cluster, volumes: Iterable[BrokerVolume]
 ) -> dict[int, list[StrayFolder] | None]:
     """The stray folders of each broker; None if it doesn't answer."""
     pools = {pool.name for pool in cluster.spec.node_pools or () if Role.BROKER in pool.roles}
-    measured = {disk.broker for disk in cluster.status.storage}  # also brokers of a pool that was removed
-    brokers = {node.id: node.name for node in cluster.status.nodes if node.pool in pools or node.id in measured}
+    # These also include the brokers of a pool that was removed.
+    with_disks = {volume.broker for volume in volumes if volume.state is BrokerVolumeState.IN_USE}
+    brokers = {node.id: node.name for node in cluster.status.nodes if node.pool in pools or node.id in with_disks}
+    unknown: dict[int, list[StrayFolder] | None] = dict.fromkeys(with_disks)
     try:
         settings = await context.clusters.settings_of(cluster)
     except ClusterNotReadyError:
-        return dict.fromkeys(brokers)
+        return unknown | dict.fromkeys(brokers)
 
     async def ask(node: str) -> list[StrayFolder] | None:
         host = names.node_host(cluster.name, cluster.namespace, node)
@@ -53,4 +60,4 @@ async def _ask_brokers(
         except (SupervisorError, KafkaError):
             return None
 
-    return dict(zip(brokers, await asyncio.gather(*map(ask, brokers.values())), strict=True))
+    return unknown | dict(zip(brokers, await asyncio.gather(*map(ask, brokers.values())), strict=True))

@@ -7,14 +7,16 @@ import hashlib
 from collections.abc import AsyncIterator, Collection, Mapping
 from typing import Any, Final
 
-from sluice.api.objects import Key, Topic, is_paused, key_of
+from sluice.api.objects import Cluster, Key, Topic, is_paused, key_of
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.queue import LARGEST_BATCH
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.leftover_data import read_leftover_data
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.plan.ownership import name_in_kafka
+from sluice.plan.topic.leftover_data import LeftoverData
 from sluice.plan.topic.record_lifetime import CLASS_KEYS
 
 SCAN_SECONDS: Final = 60.0
@@ -37,6 +39,7 @@ class DriftScan:
         self._good: set[bytes] = set()
         self._verified_until = 0.0
         self._rules: object = None, None
+        self._leftover_data = LeftoverData()
         self.due = False
         """Whether the next reconciliation of any topic is to scan."""
 
@@ -56,8 +59,20 @@ class DriftScan:
         classes = (spec["retention"], spec.get("config")) if spec.get("retention") else None
         if (classes, spec.get("tenants")) != self._rules:
             self._rules = classes, spec.get("tenants")
-            self._good.clear()
-            self._verified_until = 0.0
+            self._distrust()
+
+    def note_leftover_data(self, cluster: Cluster) -> None:
+        """Forget the trusted fingerprints if the leftover data has changed, which Topics with ``atMost`` report."""
+        classes = cluster.spec.retention.classes if cluster.spec.retention else []
+        if all(class_.at_most is None for class_ in classes):
+            return
+        if (data := read_leftover_data(self._context, cluster)) != self._leftover_data:
+            self._leftover_data = data
+            self._distrust()
+
+    def _distrust(self) -> None:
+        self._good.clear()
+        self._verified_until = 0.0
 
     async def find_difference(self, admin: KafkaAdmin) -> bytes | None:
         """Take the topics' fingerprint, and return it unless it is known to be free of drift."""

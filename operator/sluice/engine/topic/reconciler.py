@@ -119,6 +119,7 @@ class TopicReconciler:
         drift = self._scans.setdefault(cluster, DriftScan(self._context, cluster))
         drift.schedule()
         drift.note_cluster_spec(self._context.index.get(cluster))
+        drift.note_leftover_data(scan.cluster)
         fingerprint = await drift.find_difference(scan.admin) if drift.due else None
         if drift.verified:
             told = list_reported_by_archives(scan)

@@ -24,6 +24,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import Reports, StepReport
 from sluice.engine.topic.archives import list_archives
 from sluice.engine.topic.audit import trimming_entry
+from sluice.engine.topic.leftover_data import read_leftover_data
 from sluice.engine.topic.step_values import TopicScan
 from sluice.engine.topic.undated_records import add_undated_records
 from sluice.kafka.admin.client import KafkaAdmin
@@ -38,6 +39,7 @@ from sluice.plan.read_only import is_read_only
 from sluice.plan.topic import until_consumed
 from sluice.plan.topic.applied_retention_tracking import applied_retention, is_retention_waiting
 from sluice.plan.topic.changes import kafka_name
+from sluice.plan.topic.leftover_data import assess_leftover_data
 from sluice.plan.topic.misdated_records import (
     assess_future_records,
     assess_late_records,
@@ -330,7 +332,21 @@ async def check_ceilings(scan: TopicScan) -> Reports:
                 message = describe_broken_ceiling(archive.key, name)
                 verdict = RetentionVerdict(ConditionType.CEILING_KEPT, False, Reason.EXPIRY_DELAYED, message)
                 verdicts.setdefault(topic.key, verdict)
+    verdicts = _assess_leftover_data(scan) | verdicts
     return {key: scan.report_verdicts(key, [verdict]) for key, verdict in verdicts.items()}
+
+
+def _assess_leftover_data(scan: TopicScan) -> dict[Key, RetentionVerdict]:
+    data = read_leftover_data(scan.context, scan.cluster)
+    verdicts = {}
+    for topic in scan.resources:
+        plan = scan.applied[topic.key]
+        retention = applied_retention(topic, plan.retention, plan.refused)
+        if retention is None or retention.at_most is None:
+            continue
+        if (verdict := assess_leftover_data(kafka_name(topic), retention, data)) is not None:
+            verdicts[topic.key] = verdict
+    return verdicts
 
 
 async def _search(

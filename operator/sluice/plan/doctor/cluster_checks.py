@@ -19,6 +19,7 @@ from sluice.plan.cluster.kafka_container_status import lacks_sidecars
 from sluice.plan.cluster.setting_names import find_misplaced_settings, warn_of_unknown_settings
 from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time, sort_findings
+from sluice.plan.doctor.leftover_data import diagnose_leftover_data
 from sluice.plan.doctor.node_requests import diagnose_node_requests
 from sluice.plan.doctor.object_advice import SOON, diagnose_object
 from sluice.plan.doctor.pods_and_volumes import (
@@ -125,6 +126,7 @@ def _diagnose_resource(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFin
         yield from diagnose_conflicts(facts.cluster)
         yield from diagnose_setting_names(facts.cluster)
         yield from diagnose_node_requests(facts.cluster, now)
+        yield from diagnose_leftover_data(facts.cluster)
         yield from diagnose_imbalance(facts.cluster)
         yield from diagnose_quorum_zones(facts.cluster, facts.pods, facts.machines)
     elif "MessagingCluster" not in facts.hidden:

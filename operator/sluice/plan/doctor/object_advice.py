@@ -222,6 +222,8 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         Severity.NOTE, "ordering by key, between records written before and after partitions were added", _VERIFY
     ),
     Reason.NO_EVIDENCE: Advice(Severity.NOTE, "the check of spec.delivery or spec.partitioner"),
+    Reason.STRAY_FOLDERS: Advice(Severity.WARNING, "timely deletion: retention doesn't apply to stray folders"),
+    Reason.UNCHECKED_DISKS: Advice(Severity.WARNING, "timely deletion: older records may remain on these disks"),
     Reason.FUTURE_RECORDS: Advice(
         Severity.WARNING,
         "timely deletion: records with timestamps far in the future make Kafka keep later records for too long",

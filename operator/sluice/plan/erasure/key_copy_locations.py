@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from sluice.api.erasure import Copy
+from sluice.api.storage_status import BrokerVolume, BrokerVolumeState
+from sluice.plan.replicas.broker_volumes import name_unused_volume
 from sluice.plan.replicas.stray_folders import StrayFolder
 from sluice.plan.text import format_count, name_items
 
@@ -102,8 +104,8 @@ def list_stray_copies(topic: str, disks: Mapping[int, Sequence[StrayFolder] | No
         if count := sum(folder.may_be_of(topic) for folder in folders or ()):
             why = (
                 f"it contained {format_count(count, 'stray folder')} of {topic} (leftover replica data), which the "
-                "erasure doesn't remove. status.strayFolders of the MessagingCluster lists the broker until Sluice "
-                "has deleted the data"
+                "erasure doesn't remove. status.strayFolders of the MessagingCluster lists the folders that still "
+                "exist. To delete them, run kubectl sluice node delete-stray"
             )
             copies.append(Copy(where=f"the disk of broker {broker}", why=why))
     if unseen := [str(broker) for broker, folders in sorted(disks.items()) if folders is None]:
@@ -114,6 +116,19 @@ def list_stray_copies(topic: str, disks: Mapping[int, Sequence[StrayFolder] | No
         )
         copies.append(Copy(where=f"unchecked disks of {name_items('broker', unseen)}", why=why))
     return copies
+
+
+def list_volume_copies(topic: str, volumes: Iterable[BrokerVolume]) -> list[Copy]:
+    """The volumes that no broker uses any longer. Nothing can read them, so each may contain any topic."""
+    return [
+        Copy(
+            where=f"unchecked {name_unused_volume(volume)}",
+            why=f"broker {volume.broker} no longer uses this volume, so the erasure doesn't remove any records of "
+            f"{topic} from it. Delete the volume",
+        )
+        for volume in volumes
+        if volume.state is not BrokerVolumeState.IN_USE
+    ]
 
 
 def merge_copies(known: Iterable[Copy], since: Sequence[Copy]) -> list[Copy]:

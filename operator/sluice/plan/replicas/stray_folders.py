@@ -19,6 +19,7 @@ from typing import Final
 
 from sluice.api.storage_status import BrokerStrayFolders
 from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.replicas.listed_stray_folders import list_largest_folders
 from sluice.plan.text import describe_bytes, format_bytes, format_count, name_items
 
 _LONGEST_NAME: Final = 255
@@ -201,7 +202,19 @@ def report_stray_folders(
         f"broker {broker} has {describe_bytes(size)} in {folders} (leftover replica data that Kafka no longer uses): "
         f"{'; '.join(reasons)}"
     )
-    return BrokerStrayFolders(broker=broker, folders=len(left), size=format_bytes(size), message=message)
+    if not WITHOUT_EVIDENCE.isdisjoint(topics):
+        message += (
+            ". Rescue the records that you need (see the runbook SluiceStrayFoldersKept), and then delete the folders "
+            "with kubectl sluice node delete-stray"
+        )
+    return BrokerStrayFolders(
+        broker=broker,
+        folders=len(left),
+        size=format_bytes(size),
+        topics=len({folder.topic for folder in left}),
+        largest=list_largest_folders(left),
+        message=message,
+    )
 
 
 def report_unseen_folders(broker: int, why: str, before: BrokerStrayFolders | None) -> BrokerStrayFolders:
@@ -210,6 +223,7 @@ def report_unseen_folders(broker: int, why: str, before: BrokerStrayFolders | No
         broker=broker,
         folders=before.folders if before else None,
         size=before.size if before else None,
+        largest=before.largest if before else [],
         message=f"Sluice can't see or delete stray folders on the disk of broker {broker}: {why}",
     )
 

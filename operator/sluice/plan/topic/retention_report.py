@@ -12,6 +12,7 @@ from pydantic import BaseModel, ConfigDict, Field
 from sluice.api.base import ConditionType, Model
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Key, clusters_of, key_of
+from sluice.api.reasons import Reason
 from sluice.api.retention_hold import end_of
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
 from sluice.plan.ownership import has_in_kafka, name_in_kafka
@@ -23,6 +24,10 @@ WHILE_HELD: Final = "while held"
 _UNTIL: Final = " until "
 _EPOCH: Final = datetime.fromtimestamp(0, UTC)
 _MS: Final = timedelta(milliseconds=1)
+_LEFTOVER_DATA: Final[Mapping[str, str]] = {
+    Reason.STRAY_FOLDERS: "; longer in stray folders",
+    Reason.UNCHECKED_DISKS: "; maybe longer on unchecked disks",
+}
 
 
 class _RetentionModel(BaseModel):
@@ -132,15 +137,17 @@ def with_trimming(facts: RetentionFacts, topics: Iterable[Mapping[str, Any]]) ->
 
 def with_broken_ceilings(facts: RetentionFacts, topics: Iterable[Mapping[str, Any]]) -> RetentionFacts:
     """Remove the reported maximum lifetime of topics whose Topic has a ``CeilingKept`` condition."""
-    broken = {
-        name_in_kafka(body)
+    reasons = {
+        name_in_kafka(body): condition.get("reason", "")
         for body in topics
         for condition in (body.get("status") or {}).get("conditions") or ()
         if condition.get("type") == ConditionType.CEILING_KEPT.value
     }
-    updated = {
-        name: facts.topics[name].model_copy(update={"longest_ms": None}) for name in broken & facts.topics.keys()
-    }
+    updated = {}
+    for name in reasons.keys() & facts.topics.keys():
+        kept = facts.topics[name]
+        keeps = kept.keeps + _LEFTOVER_DATA.get(reasons[name], "")
+        updated[name] = kept.model_copy(update={"keeps": keeps, "longest_ms": None})
     return RetentionFacts(topics=facts.topics | updated)
 
 

@@ -952,7 +952,7 @@ webhooks:
       ''quorum-ca'', ''certificates-by'', ''ca-by'', ''clients-ca-by'', ''quorum-ca-by''].exists(name, (has(object.metadata.annotations)
       ? object.metadata.annotations[?''sluice.dev/rotate-'' + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
       ? oldObject.metadata.annotations[?''sluice.dev/rotate-'' + name].orValue('''') : '''')) || [''restart'', ''restart-by'',
-      ''drain'', ''drain-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
+      ''drain'', ''drain-by'', ''delete-stray'', ''delete-stray-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
       + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/''
       + name].orValue('''') : ''''))'
   matchPolicy: Equivalent

@@ -1334,7 +1334,7 @@ webhooks:
       ''quorum-ca'', ''certificates-by'', ''ca-by'', ''clients-ca-by'', ''quorum-ca-by''].exists(name, (has(object.metadata.annotations)
       ? object.metadata.annotations[?''sluice.dev/rotate-'' + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
       ? oldObject.metadata.annotations[?''sluice.dev/rotate-'' + name].orValue('''') : '''')) || [''restart'', ''restart-by'',
-      ''drain'', ''drain-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
+      ''drain'', ''drain-by'', ''delete-stray'', ''delete-stray-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
       + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/''
       + name].orValue('''') : ''''))'
   matchPolicy: Equivalent
@@ -1746,6 +1746,19 @@ spec:
         description: Volumes have reached storage.growTo or are close to it, or Kubernetes or the storage driver doesn't expand
           them. A broker stops when its disk is full. The cluster's VolumesCanGrow condition lists the volumes and the cause.
         runbook_url: https://docs.example/runbooks/SluiceVolumesCannotGrow.md
+    - alert: SluiceStrayFoldersKept
+      expr: 'max by (namespace, cluster, broker) (sluice_stray_bytes) > 0
+
+        '
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: Broker {{ $labels.broker }} of {{ $labels.namespace }}/{{ $labels.cluster }} has stray folders that Sluice
+          doesn't delete
+        description: The folders contain replicas that Kafka no longer uses, and may be the only copy of their records. The
+          cluster's status.strayFolders field lists the folders, and why they are kept.
+        runbook_url: https://docs.example/runbooks/SluiceStrayFoldersKept.md
     - alert: SluiceReconcileFailing
       expr: 'sum by (kind) (increase(sluice_reconciles_total{outcome="error"}[15m])) > 2
 

@@ -1237,6 +1237,18 @@ tests:
         eval_time: 45m
         exp_samples:
           - {labels: '{cluster="blind"}', value: 1}
+  - name: 'one broker keeps its stray folders, and those of another one are deleted'
+    interval: 1m
+    input_series:
+      - series: 'sluice_stray_bytes{namespace="demo",cluster="kafka",broker="1"}'
+        values: '1024x70'
+      - series: 'sluice_stray_bytes{namespace="demo",cluster="kafka",broker="2"}'
+        values: '1024x20 0x50'
+    promql_expr_test:
+      - expr: count by (broker) (ALERTS{alertname="SluiceStrayFoldersKept", alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{broker="1"}', value: 1}
   - name: 'nobody collects the metrics of the nodes of one cluster, and those of another one come'
     interval: 1m
     input_series:

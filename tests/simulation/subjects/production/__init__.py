@@ -24,6 +24,7 @@
 ``listeners.py``   listeners that are renamed or swapped; checks that advertised addresses lead to their brokers
 ``last_copies.py`` controllers that go back to a backup; checks of stray folders and of every record's last copy
 ``removed_ids.py`` removals from the middle of a pool, also during rolls, drains and the loss of a zone
+``leftovers.py``   stray folders and retired volumes; checks of Erasures' copies and of requested deletions
 ``log_levels.py``  log levels; checks that nodes use them, and of their condition
 =================  ==========================================================================================
 
@@ -40,6 +41,7 @@ from tests.simulation.subjects.production.drains import BrokerDrains
 from tests.simulation.subjects.production.episodes import Episodes
 from tests.simulation.subjects.production.evictions import Evictions
 from tests.simulation.subjects.production.last_copies import LastCopies
+from tests.simulation.subjects.production.leftovers import Leftovers
 from tests.simulation.subjects.production.listeners import Listeners
 from tests.simulation.subjects.production.log_levels import LogLevels
 from tests.simulation.subjects.production.outages import Outages
@@ -58,6 +60,7 @@ PRODUCTION = (
     Volumes,
     BrokerDrains,
     NodeRequests,
+    Leftovers,
     Balancing,
     Replicas,
     Copying,

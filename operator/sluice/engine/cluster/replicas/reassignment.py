@@ -91,6 +91,12 @@ def wanted_transfers(
     )
 
 
+_STILL_HAS_RECORDS: Final = (
+    "The volume still has the records that the broker stored when it stopped, and neither retention nor an Erasure "
+    "removes them"
+)
+
+
 class ReplicaMover:
     """Moves replicas off brokers that go or are gone, back to those that return, and to new ones.
 
@@ -446,7 +452,10 @@ class BrokerRemover:
             )
         if cluster.spec.deletion_policy is DeletionPolicy.DELETE:
             return (
-                f"its volume {name} is kept, because {name_items('topic', held, 'are')} under a RetentionHold. Delete "
-                "the volume when the hold has ended"
+                f"its volume {name} is kept, because {name_items('topic', held, 'are')} under a RetentionHold. "
+                f"{_STILL_HAS_RECORDS}. Delete the volume when the hold has ended"
             )
-        return f"its volume {name} is kept, because spec.deletionPolicy is Retain"
+        return (
+            f"its volume {name} is kept, because spec.deletionPolicy is Retain. {_STILL_HAS_RECORDS}. Delete the "
+            "volume when you no longer need it"
+        )

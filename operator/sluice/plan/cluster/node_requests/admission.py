@@ -1,5 +1,6 @@
-"""Admission of the annotations that restart a node and drain brokers. Only changed values are judged.
+"""Admission of the annotations that restart a node, drain brokers and delete stray folders.
 
+Only changed values are judged.
 Ids are compared with the status of the stored object. A new object has none, and its annotations may be from a backup.
 The rules run before the CRD's validation, so the new spec may be malformed.
 """
@@ -13,19 +14,19 @@ from sluice.api.cluster import MESSAGING_CLUSTER, MessagingClusterStatus, NodeSt
 from sluice.api.node_requests import DRAIN_ANNOTATION, parse_drain
 from sluice.api.node_restart import RESTART_ANNOTATION, NodeRestartState, parse_restart
 from sluice.api.objects import Body, known_status
+from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, parse_stray_deletion
 from sluice.plan.admission_verdict import AdmissionVerdict
 from sluice.plan.replicas.drains import list_annotated_brokers
 from sluice.plan.text import join_some
 
 _MOST_IDS: Final = 20
+_ANNOTATIONS: Final = (RESTART_ANNOTATION, DRAIN_ANNOTATION, DELETE_STRAY_ANNOTATION)
 
 
 def review_node_requests(body: Body, old: Body | None) -> AdmissionVerdict:
     """Reject a malformed request, a request for an unknown node, and a restart that would replace a waiting one."""
     now, before = ((part or {}).get("metadata", {}).get("annotations") or {} for part in (body, old))
-    changed = [
-        name for name in (RESTART_ANNOTATION, DRAIN_ANNOTATION) if now.get(name) and now[name] != before.get(name)
-    ]
+    changed = [name for name in _ANNOTATIONS if now.get(name) and now[name] != before.get(name)]
     if not changed:
         return AdmissionVerdict([], [])
     if (body.get("spec") or {}).get("external") is not None:
@@ -42,6 +43,12 @@ def review_node_requests(body: Body, old: Body | None) -> AdmissionVerdict:
             verdict.refusals.append(str(error))
         else:
             verdict.refusals.extend(_list_drain_refusals(added, status.nodes, _list_pools(old)))
+    if DELETE_STRAY_ANNOTATION in changed:
+        # The broker may have been removed since the request got into Git, so only the operator checks the id.
+        try:
+            parse_stray_deletion(now[DELETE_STRAY_ANNOTATION])
+        except ValueError as error:
+            verdict.refusals.append(str(error))
     return verdict
 
 

@@ -1,0 +1,173 @@
+"""The request to delete stray folders: what it deletes, what ends it, and that it never runs later."""
+
+from __future__ import annotations
+
+import random
+from contextlib import suppress
+from datetime import timedelta
+from unittest.mock import AsyncMock, patch
+
+import pytest
+
+from sluice.api.stray_deletion import (
+    DELETE_STRAY_ANNOTATION,
+    DELETE_STRAY_BY,
+    format_stray_deletion,
+    parse_stray_deletion,
+)
+from sluice.engine.cluster.step_values import KafkaView
+from sluice.engine.cluster.stray_deletion import delete_requested_strays
+from sluice.engine.runtime import conditions
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.supervisors import SupervisorError
+from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.node_requests.admission import review_node_requests
+from sluice.plan.replicas.stray_folders import StrayFolder
+from tests.unit.engine.cluster.clusters import POOL
+from tests.unit.engine.cluster.test_stray_folders import PlayedSupervisors
+from tests.unit.engine.world import CLUSTER, World
+
+IDENTITY = ClusterIdentity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
+FIRST, SECOND, THIRD = (f"orders-{partition}.{'a' * 32}-stray" for partition in range(3))
+
+
+@pytest.fixture
+def world():
+    """Broker 2 has three stray folders. It reports no evidence about them, like the image of release 0.4.0."""
+    world = World()
+    world.merge(CLUSTER, {"spec": {"external": None, "nodePools": [POOL | {"replicas": 3}]}})
+    world.start_nodes()
+    folders = [StrayFolder(name, "orders", number, "id", 1024) for number, name in enumerate((FIRST, SECOND, THIRD))]
+    world.disks = world.context.supervisors = PlayedSupervisors(folders)
+    return world
+
+
+def annotate(world, value):
+    world.merge(CLUSTER, {"metadata": {"annotations": {DELETE_STRAY_ANNOTATION: value, DELETE_STRAY_BY: "ann"}}})
+    return value
+
+
+def request(world, *folders, broker=2):
+    world.now += timedelta(seconds=1)
+    return annotate(world, format_stray_deletion(broker, world.now, folders))
+
+
+async def reconcile(world):
+    kafka = KafkaView(IDENTITY, description=await (await world.admin()).describe_cluster())
+    await delete_requested_strays(world.context, world.resource(CLUSTER), kafka, lambda _: None)
+    return world.status(CLUSTER).get("strayDeletion", {})
+
+
+def list_left(world):
+    return [folder.name for folder in world.disks.folders]
+
+
+async def test_only_the_named_folders_are_deleted_over_several_requests_with_one_audit_entry(world):
+    world.disks.at_once = 1
+    request(world, FIRST, THIRD)
+    assert [(await reconcile(world))["state"] for _ in range(3)] == ["Deleting", "Deleted", "Deleted"]
+    assert list_left(world) == [SECOND]
+    [entry] = world.read_audit()
+    assert (entry["fact"], entry["by"], entry["folders"]) == ("StrayDeletionRequested", "ann", [FIRST, THIRD])
+    assert world.find_events("StrayFolders") == ["Sluice deleted 2 stray folders on broker 2, at the request of ann"]
+
+
+async def test_a_hold_ends_the_request_for_good_even_if_git_sets_it_again(world):
+    hold = world.put("RetentionHold", "case", {"topics": ["orders"], "reason": "a lawsuit"})
+    old = request(world, FIRST)
+    record = await reconcile(world)
+    assert record["state"] == "Refused"
+    assert "under a RetentionHold" in record["message"]
+    world.delete(hold)
+    await reconcile(world)
+    request(world, SECOND)
+    await reconcile(world)
+    annotate(world, old)
+    await reconcile(world)
+    assert list_left(world) == [FIRST, THIRD]
+
+
+async def test_a_hold_stops_a_deletion_that_has_started(world):
+    world.disks.at_once = 1
+    request(world, FIRST, SECOND)
+    await reconcile(world)
+    world.put("RetentionHold", "case", {"topics": ["orders"], "reason": "a lawsuit"})
+    assert (await reconcile(world))["state"] == "Stopped"
+    assert list_left(world) == [SECOND, THIRD]
+
+
+@pytest.mark.parametrize("hours", [2, -2])
+async def test_a_request_from_a_backup_or_with_a_wrong_time_deletes_nothing(world, hours):
+    request(world, FIRST)
+    world.now += timedelta(hours=hours)
+    assert (await reconcile(world))["state"] == "Refused"
+    assert (len(list_left(world)), world.read_audit()) == (3, [])
+
+
+async def test_a_request_waits_for_its_broker_for_only_an_hour(world):
+    world.disks.error = SupervisorError("no answer")
+    request(world, FIRST)
+    assert (await reconcile(world))["state"] == "Waiting"
+    world.now += timedelta(minutes=61)
+    assert "The last error was: the request to the broker failed: no answer" in (await reconcile(world))["message"]
+    world.disks.error = None
+    assert (await reconcile(world))["state"] == "Refused"
+    assert len(list_left(world)) == 3
+
+
+async def test_nothing_is_deleted_without_an_audit_entry_and_a_waiting_request_can_be_withdrawn(world):
+    request(world, FIRST)
+    with patch.object(world.context.audit, "write", side_effect=KafkaUnreachableError("no leader")):
+        assert (await reconcile(world))["state"] == "Waiting"
+    annotate(world, None)
+    assert (await reconcile(world))["state"] == "Refused"
+    assert len(list_left(world)) == 3
+
+
+async def test_nothing_is_deleted_if_an_older_crd_drops_the_record(world):
+    request(world, FIRST)
+    with patch.object(conditions, "write_fields", AsyncMock()):
+        await reconcile(world)
+    assert (len(list_left(world)), world.read_audit()) == (3, [])
+
+
+@pytest.mark.parametrize(("broker", "why"), [(1, "broker 1 doesn't have stray folder"), (9, "has no broker 9")])
+async def test_a_request_for_the_wrong_broker_is_refused(world, broker, why):
+    request(world, FIRST, broker=broker)
+    record = await reconcile(world)
+    assert record["state"] == "Refused"
+    assert why in record["message"]
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        "2",
+        f"2 {FIRST}",
+        f"2 2027-01-01T00:00:00 {FIRST}",
+        f"2 2027-13-01T00:00:00Z {FIRST}",
+        "2 2027-01-01T00:00:00Z orders-0",
+        "2 2027-01-01T00:00:00Z *-stray",
+        "2 2027-01-01T00:00:00Z" + f" {FIRST}" * 101,
+    ],
+    ids=range(7),
+)
+async def test_a_malformed_request_is_rejected_by_admission_and_by_the_operator(world, value):
+    annotate(world, value)
+    assert review_node_requests(world.get(CLUSTER), None).refusals
+    assert (await reconcile(world))["state"] == "Refused"
+
+
+def test_a_damaged_request_is_rejected_or_names_only_stray_folders():
+    chance = random.Random(1)  # noqa: S311 - it has to be repeatable
+    accepted = 0
+    for _ in range(3000):
+        letters = list(f"2 2027-01-01T00:00:00.123+01:00 {FIRST} {SECOND}")
+        for _ in range(chance.randint(1, 3)):
+            letters[chance.randrange(len(letters))] = chance.choice(["", *"09aZ.:-+/* \n٣"])
+        with suppress(ValueError):
+            parsed = parse_stray_deletion("".join(letters))
+            assert parsed.at.tzinfo is not None
+            assert all(name.endswith("-stray") and "/" not in name for name in parsed.folders)
+            accepted += 1
+    assert accepted
