@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from sluice.api.cluster import MessagingClusterSpec, Role
 from sluice.api.objects import Cluster
-from sluice.plan.cluster.identity import first_id_of
 from sluice.plan.kafka_types import SpecBrokers
 
 
@@ -17,12 +16,12 @@ def list_leaving_nodes(cluster: Cluster) -> frozenset[int]:
     """Ids of the nodes in the status that the spec no longer has, even if their removal is refused."""
     if cluster.spec.external is not None:
         return frozenset()
-    pools = {pool.name: pool for pool in cluster.spec.node_pools or ()}
-    leaving = set()
-    for node in cluster.status.nodes:
-        if node.pool not in pools or node.id not in pools[node.pool].node_ids(first_id_of(node.id)):
-            leaving.add(node.id)
-    return frozenset(leaving)
+    staying: set[int] = set()
+    for pool in cluster.spec.node_pools or ():
+        ids = {node.id for node in cluster.status.nodes if node.pool == pool.name}
+        # A pool gives up its highest ids first.
+        staying.update(sorted(ids.difference(pool.removed_ids))[: pool.replicas])
+    return frozenset(node.id for node in cluster.status.nodes) - staying
 
 
 def read_spec_brokers(cluster: Cluster) -> SpecBrokers | None:
