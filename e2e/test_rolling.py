@@ -93,7 +93,7 @@ def test_brokers_are_added_as_a_pool_of_their_own_in_the_rack_that_it_names(trio
         # All brokers are on the disk of one machine, which may be fuller than a broker's is to get.
         json.dumps({"spec": {"nodePools": [*pools, more], "rebalance": {"diskLimitPercent": 99}}}),
     )
-    trio.space.wait("messagingcluster", trio.name, lambda body: body is not None and body["status"]["brokers"] == 4)
+    trio.space.wait("messagingcluster", trio.name, lambda body: body is not None and body["status"].get("brokers") == 4)
     trio.wait_ready()
     assert before.items() <= trio.pod_uids().items(), "adding a broker was to restart no other"
     (added,) = (node for node in trio.body()["status"]["nodes"] if node["pool"] == "more")

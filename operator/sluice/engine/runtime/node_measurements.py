@@ -39,7 +39,9 @@ async def refresh_node_readiness(context: Context, cluster: Cluster) -> Cluster:
 
 def export_measured_disks(context: Context, key: Key) -> None:
     """Export for each broker whether the cluster's stored status has its disk. The spec may be invalid."""
-    body = context.index.get(key) or {}
+    body = context.index.get(key)
+    if body is None:
+        return
     status = body.get("status") or {}
     pools = {pool["name"] for pool in body.get("spec", {}).get("nodePools") or () if "broker" in pool.get("roles", ())}
     measured = {disk["broker"] for disk in status.get("storage") or ()}
