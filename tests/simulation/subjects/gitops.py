@@ -7,6 +7,7 @@ from tests.simulation.subjects.cluster import CLUSTER, NAMESPACES
 
 PAUSED = "sluice.dev/paused"
 _DECLARED = ("Topic", "User", "ConsumerGroup")
+_MEASURED = ("KeptUntilConsumed", "FloorKept", "ReplicationFits", "WritersFit", "KeysFit", "LagWithinObjective")
 _SET_BY_SERVER = ("uid", "resourceVersion", "generation", "creationTimestamp", "ownerReferences")
 
 
@@ -81,6 +82,16 @@ class GitOps(Subject):
     def check(self):
         for namespace in (*NAMESPACES, CLUSTER.namespace):
             self._create_namespace(namespace)
+        for text in self.list_paused():
+            self._check_paused(_to_key(text))
+
+    def _check_paused(self, key):
+        if self.simulation.get_condition(key).get("reason") != "Paused":  # the operator hasn't seen the annotation yet
+            return
+        for type_ in _MEASURED:
+            condition = self.simulation.get_condition(key, type_)
+            if condition.get("status") == "True" and condition["reason"] != "UnconsumedAtRisk":
+                self.simulation.violate("a paused object reports no good measurement", f"{key}: {condition}")
 
     def heal(self):
         if not self.simulation.operator.alive:

@@ -51,3 +51,16 @@ def test_a_slowed_user_that_is_newer_than_the_backup_has_its_limit_until_its_pri
         simulation.gitops.apply_again(target="User/billing/tracker")
         assert simulation.is_ready(TRACKER)
         assert not simulation.kafka.quotas.get(TRACKER.name)
+
+
+def test_a_paused_group_is_not_reported_as_within_its_objective():
+    with story("lag", 1) as simulation:
+        simulation.lag.produce(partitions=(0, 1), timestamps="now")
+        simulation.consumers.start(name=ANALYTICS)
+        simulation.lag.set_objective(limit="records", start="Earliest")
+        simulation.wait(40)
+        before = simulation.get_condition(GROUP, "LagWithinObjective")
+        assert before["status"] == "True", before
+        simulation.gitops.pause(target="/".join(GROUP), then=0)
+        simulation.wait(20)
+        assert simulation.get_condition(GROUP, "LagWithinObjective")["reason"] == "Paused"
