@@ -10,7 +10,7 @@ import pytest
 from sluice.api.objects import parse
 from sluice.engine.runtime.errors import UserError
 from sluice.kube.errors import KubeError
-from sluice.manifests import pdb_and_network_policies
+from sluice.manifests import labels, pdb_and_network_policies
 from sluice.plan.kafka_types import Reassignment, TopicPartition
 from tests.integration.support.clusters import (
     apply_cluster,
@@ -95,11 +95,14 @@ async def test_a_follower_that_falls_behind_by_itself_lets_no_other_node_be_evic
 async def test_nodes_are_protected_while_the_spec_cannot_be_applied(world: World) -> None:
     await apply_cluster(world)
     await settle_cluster(world)
-    await world.as_user.delete("v1", "Secret", world.namespace, "demo-cluster-ca")
+    await world.as_user.delete("v1", "Secret", world.namespace, "demo-identity")
+    damaged = {"name": "demo-identity", "namespace": world.namespace, "labels": labels.cluster_labels("demo")}
+    await world.as_user.create({"apiVersion": "v1", "kind": "Secret", "metadata": damaged})
     for isr, evictable in (({0, 1}, (0, ["2"])), (None, (1, []))):
         world.nodes.kafka.isr = isr
-        with pytest.raises(UserError, match="restore it from a backup") as refused:
+        with pytest.raises(UserError) as refused:
             await reconcile_cluster(world)
+        assert refused.value.reason == "IdentityMismatch"
         assert refused.value.retry_after is not None
         assert await budget(world) == evictable
 

@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import parse
-from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.errors import WaitingError
 from sluice.manifests import labels, pdb_and_network_policies
 from sluice.manifests.metadata import Body, decode_secret
 from tests.integration.support.clusters import (
@@ -326,12 +326,18 @@ async def test_what_somebody_deletes_is_made_again(world: World) -> None:
     assert world.nodes.revisions() == before
 
 
-async def test_a_lost_authority_stops_everything_rather_than_cutting_every_connection(world: World) -> None:
+async def test_a_lost_authority_is_reported_and_not_replaced_which_would_cut_every_connection(world: World) -> None:
     await apply_cluster(world)
     await settle_cluster(world)
+    before = world.nodes.revisions()
     await world.as_user.delete("v1", "Secret", world.namespace, "demo-cluster-ca")
-    with pytest.raises(UserError, match="restore it from a backup"):
+    for _ in range(2):
         await reconcile_cluster(world)
+    ready = await ready_condition(world)
+    assert ready["reason"] == "IdentityMismatch"
+    assert "restore it from a backup" in ready["message"]
+    assert await world.as_user.get("v1", "Secret", world.namespace, "demo-cluster-ca") is None
+    assert world.nodes.revisions() == before
 
 
 async def test_what_kubernetes_refuses_is_told_to_the_user_in_its_words(world: World) -> None:

@@ -178,20 +178,21 @@ class ClusterObjects:
         return [self._found[key] for key in sorted(key for key in self._found if key[0] == kind)]
 
     @contextmanager
-    def attempt(self, node: str = "") -> Iterator[Attempt]:
+    def attempt(self, node: str = "", *, creates_node: bool = False) -> Iterator[Attempt]:
         """Run a block of writes that rely on each other. A refusal ends only this block, and is added to `problems`.
 
         A cluster without nodes has nothing else to look after, so its first refusal ends the reconciliation.
 
         Args:
             node: the name of the node that the writes are for.
+            creates_node: the block creates that node, so a new cluster goes on with its other nodes.
         """
         outcome = Attempt()
         try:
             yield outcome
         except (UserError, WaitingError, KubeError, KafkaRefusedError) as error:
             problem = _read_problem(error)
-            if problem is None or not self._has_nodes():
+            if problem is None or not (creates_node or self._has_nodes()):
                 raise
             outcome.problem = problem
             if node:

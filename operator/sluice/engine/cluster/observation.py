@@ -125,7 +125,7 @@ async def ensure_nodes(objects: ClusterObjects, observed: ObservedCluster) -> Ob
             # On a dead machine, a former pod stays for ever. Its StatefulSet must still lose an outdated way back.
             has_template = revision_of(objects.get("StatefulSet", node.name)) == revision_of(body)
             if node.why_stale is None or has_template or node.id in down:
-                with objects.attempt(node.name):
+                with objects.attempt(node.name, creates_node=True):
                     await objects.ensure(body)
         awaits_address = node.id in observed.desired.addresses.incomplete and not objects.has_failed(node.name)
         if objects.get("StatefulSet", node.name) is None and not awaits_address:
