@@ -89,19 +89,20 @@ async def test_a_reordered_or_longer_list_changes_no_node_and_new_nodes_fill_the
 
 
 async def test_a_leaving_node_keeps_a_zone_that_left_the_list_and_so_does_its_retired_volume(world):
-    first = await start_pools(world, CONTROLLER, brokers(3, "abc"))
-    assert await admit(world, [CONTROLLER, brokers(2, "ab")], [CONTROLLER, brokers(3, "abc")]) == ([], [])
-    shrunk = await apply_pools(world, CONTROLLER, brokers(2, "ab"))
+    add_machines(world, "d1")
+    first = await start_pools(world, CONTROLLER, brokers(4, "abdc"))
+    assert await admit(world, [CONTROLLER, brokers(3, "abd")], [CONTROLLER, brokers(4, "abdc")]) == ([], [])
+    shrunk = await apply_pools(world, CONTROLLER, brokers(3, "abd"))
     assert read_revisions(shrunk) == read_revisions(first)
     assert not list_refusals(shrunk)
     retired = {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: "2026-11-24T00:00:00Z"}}}
-    world.kubernetes.merge(CLAIM, "ns", "data-demo-n-102", retired)
-    world.kubernetes.delete("StatefulSet", "ns", "demo-n-102", force=True)
+    world.kubernetes.merge(CLAIM, "ns", "data-demo-n-103", retired)
+    world.kubernetes.delete("StatefulSet", "ns", "demo-n-103", force=True)
 
-    refused = await apply_pools(world, CONTROLLER, brokers(3, "ab"))
-    assert list_zones(refused) == "a" + "ab"
-    assert "data-demo-n-102 is in c" in list_refusals(refused)[0]
-    assert list_zones(await apply_pools(world, CONTROLLER, brokers(3, "dcba"))) == "a" + "abc"
+    refused = await apply_pools(world, CONTROLLER, brokers(4, "abd"))
+    assert list_zones(refused) == "a" + "abd"
+    assert "data-demo-n-103 is in c" in list_refusals(refused)[0]
+    assert list_zones(await apply_pools(world, CONTROLLER, brokers(4, "dcba"))) == "a" + "abdc"
 
 
 async def test_a_list_without_the_zone_of_a_volume_is_refused_and_changes_nothing_if_it_is_stored(world):
