@@ -1,4 +1,4 @@
-"""Drawn histories of a cluster in production: on this package, and on that of release 0.3.0 with its known defects."""
+"""Drawn histories of a cluster in production: on this package, and on those of earlier releases with known defects."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from typing import Any, Final
 from bench.common import keep_part
 from bench.production.results import AT_LEAST, PartResult
 from bench.simulation import histories
-from bench.simulation.rediscovery import Symptom, rediscover
+from bench.simulation.rediscovery import RELEASE_0_3, RELEASE_0_4, Symptom, rediscover
 
 _SERIES: Final = histories.HistorySeries(1_000_001, 50, ("--theme", "production"))
 _ROLLBACK: Final = "an upgrade is rolled back only if the new revision is at fault"
-_SYMPTOMS: Final = {
+_DEFECTS_OF_0_3: Final = {
     "a new broker drops the cluster's defaults": "the settings in effect .*log.retention.ms=",
     "stray folders stay for ever": "stray folders whose records are safe are deleted",
     "the metric of lag is always 0": "the metric of replication lag shows",
@@ -29,19 +29,32 @@ _SYMPTOMS: Final = {
     "a rebalance leaves partitions on too few racks": "on as many racks as it can be: .*after a rebalance",
 }
 """Each defect, and the words of a broken promise by which it is recognized. The checks know nothing of these."""
+_STALE: Final = "no measurement is stale"
+_DEFECTS_OF_0_4: Final = {
+    "one refused or terminating object stops all upkeep": (
+        f"doesn't stop the replacement of a lost broker|{_STALE}.*(nearly full|more or less).*refuses or holds"
+    ),
+    "a pool that is being replaced loses growTo": "needs room gets it.*whose pool has left the spec",
+}
+_SEARCHES: Final = {
+    "rediscovered": (RELEASE_0_3, _DEFECTS_OF_0_3),
+    "rediscovered_in_0_4": (RELEASE_0_4, _DEFECTS_OF_0_4),
+}
+"""By the key of their result."""
 
 
 def add_arguments(parser: argparse._ArgumentGroup) -> None:
     """Add this part's flags."""
     histories.add_arguments(parser, AT_LEAST["histories"])
-    parser.add_argument("--rediscover", action="store_true", help="search release 0.3.0 though the file has a result")
+    parser.add_argument("--rediscover", action="store_true", help="search the earlier releases again")
 
 
 def measure(options: argparse.Namespace) -> PartResult:
     """Add histories to those of earlier runs."""
     total = _SERIES.read_total(options)
-    if options.rediscover or "rediscovered" not in total:
-        total["rediscovered"] = rediscover({name: Symptom("production", words) for name, words in _SYMPTOMS.items()})
+    for key, (release, defects) in _SEARCHES.items():
+        if options.rediscover or key not in total:
+            total[key] = rediscover(release, {name: Symptom("production", words) for name, words in defects.items()})
     for _ in _SERIES.extend(total, options):
         keep_part(options.output, histories.PART, _list_figures(total), total)
     return PartResult(_list_figures(total), total)
@@ -52,4 +65,5 @@ def _list_figures(total: Mapping[str, Any]) -> dict[str, float]:
         "histories": total["histories"],
         "violations": histories.count_violations(total),
         "findings_rediscovered": len(total["rediscovered"]["defects"]),
+        "third_findings_rediscovered": len(total["rediscovered_in_0_4"]["defects"]),
     }

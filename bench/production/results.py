@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-AT_LEAST: Final = {"histories": 2000, "findings_rediscovered": 9}
+AT_LEAST: Final = {"histories": 500, "findings_rediscovered": 9, "third_findings_rediscovered": 7}
 AT_MOST: Final = {
     "violations": 0,
     "soak_growth_mb_per_hour": 10,

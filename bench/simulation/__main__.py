@@ -15,7 +15,7 @@ from bench.common import keep_part
 from bench.simulation import histories, scale
 from bench.simulation.histories import ROOT
 from bench.simulation.known_defects import SYMPTOMS
-from bench.simulation.rediscovery import rediscover
+from bench.simulation.rediscovery import RELEASE_0_3, rediscover
 from tests.simulation.coverage.fields import list_fields
 from tests.simulation.coverage.pairs import list_pairs
 
@@ -66,7 +66,7 @@ def _count_rediscovered(_: argparse.Namespace) -> Part:
 
 
 def _search_former_release(_: argparse.Namespace) -> Part:
-    found = rediscover(SYMPTOMS)
+    found = rediscover(RELEASE_0_3, SYMPTOMS)
     return {"second_findings_rediscovered": len(found["defects"])}, found
 
 

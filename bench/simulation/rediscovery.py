@@ -1,4 +1,4 @@
-"""The known defects of release 0.3.0 that today's histories find in its package, CRDs and chart.
+"""The known defects of an earlier release that today's histories find in its package, CRDs and chart.
 
 `rediscover` runs this module in a process that has that package first in ``PYTHONPATH``.
 """
@@ -21,7 +21,8 @@ from tests.simulation.history import draw
 from tests.simulation.launch import prepare_process
 from tests.simulation.simulation import Simulation
 
-FORMER_RELEASE: Final = "a59a791f"
+RELEASE_0_3: Final = "a59a791f"
+RELEASE_0_4: Final = "6dc17d0b"
 _CODEC: Final = "operator/sluice/kafka/records/libcodec.so"
 _MOST_HISTORIES: Final = 100
 """Of each theme."""
@@ -34,15 +35,15 @@ class Symptom(NamedTuple):
     pattern: str
 
 
-def rediscover(symptoms: Mapping[str, Symptom]) -> dict[str, Any]:
+def rediscover(release: str, symptoms: Mapping[str, Symptom]) -> dict[str, Any]:
     """The release's commit, and the first history that shows each of these defects in it."""
     with tempfile.TemporaryDirectory() as folder:
-        command = ["git", "archive", FORMER_RELEASE, "operator", "crds", "helm"]
+        command = ["git", "archive", release, "operator", "crds", "helm"]
         archive = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "--extract", "--no-same-owner", "-C", folder], input=archive, check=True)
         shutil.copy(ROOT / _CODEC, Path(folder, _CODEC))  # today's codec has all functions of that release's
         defects = run_module("bench.simulation.rediscovery", [json.dumps(symptoms)], PYTHONPATH=f"{folder}/operator")
-    return {"package": FORMER_RELEASE, "defects": defects}
+    return {"package": release, "defects": defects}
 
 
 def _list_broken_promises(theme: str, seed: int) -> list[str]:

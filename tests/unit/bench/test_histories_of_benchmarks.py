@@ -36,7 +36,7 @@ def test_each_run_draws_new_seeds_and_repeats_those_that_failed_once_the_sources
     assert [seed - FIRST for seed in drawn] == [0, 1, 2, 3, 4, 5, 1, 6, 7, 8, 9, 10, 11]
 
 
-@pytest.mark.skipif(not is_known(rediscovery.FORMER_RELEASE), reason="a shallow clone lacks the release")
+@pytest.mark.skipif(not is_known(rediscovery.RELEASE_0_3), reason="a shallow clone lacks the release")
 def test_the_simulation_runs_on_the_former_release_and_finds_a_defect_there():
     symptom = rediscovery.Symptom("production", "stray folders whose records are safe are deleted")
-    assert rediscovery.rediscover({"stray folders stay": symptom})["defects"]
+    assert rediscovery.rediscover(rediscovery.RELEASE_0_3, {"stray folders stay": symptom})["defects"]

@@ -19,6 +19,8 @@
 ``requests.py``    the commands for single nodes; checks that a restart happens once, and of the audit log
 ``volumes.py``     volumes that grow by themselves, with the cloud's ``volume_driver.py``; checks of their steps
 ``replicas.py``    topics and moves; checks of racks, throttles and the metric of lag
+``refusals.py``    one object that Kubernetes refuses or holds; checks that it is reported, and stops nothing else
+``lasting.py``     faults that count only once the operator has had its chance; ``measurements.py`` finds stale ones
 ``copying.py``     the time that moves take under the throttle; the check that they don't starve each other
 ``busy_moves.py``  moves of partitions whose traffic competes with them for the throttle
 ``listeners.py``   listeners that are renamed or swapped; checks that advertised addresses lead to their brokers
@@ -28,7 +30,7 @@
 ``log_levels.py``  log levels; checks that nodes use them, and of their condition
 =================  ==========================================================================================
 
-The theme also runs on the package of release 0.3.0, so it uses what came later only if the package has it.
+The theme also runs on the packages of releases 0.3.0 and 0.4.0, so it uses what came later only if the package has it.
 """
 
 from tests.simulation.subjects.production.balancing import Balancing
@@ -44,7 +46,9 @@ from tests.simulation.subjects.production.last_copies import LastCopies
 from tests.simulation.subjects.production.leftovers import Leftovers
 from tests.simulation.subjects.production.listeners import Listeners
 from tests.simulation.subjects.production.log_levels import LogLevels
+from tests.simulation.subjects.production.measurements import Measurements
 from tests.simulation.subjects.production.outages import Outages
+from tests.simulation.subjects.production.refusals import Refusals
 from tests.simulation.subjects.production.removed_ids import RemovedIds
 from tests.simulation.subjects.production.replicas import Replicas
 from tests.simulation.subjects.production.requests import NodeRequests
@@ -58,6 +62,8 @@ PRODUCTION = (
     CatchingUp,
     Episodes,
     Volumes,
+    Refusals,
+    Measurements,
     BrokerDrains,
     NodeRequests,
     Leftovers,

@@ -6,8 +6,11 @@ from contextvars import Context
 from unittest.mock import patch
 
 from sluice.engine.cluster.reconciler import ClusterReconciler
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.handlers import startup
+from sluice.kafka.errors import KafkaError
 from sluice.kafka.tls_handshake import Handshake
+from sluice.kube.errors import KubeError
 from tests.integration.support.played_kafka import calm_node
 from tests.simulation.simulation import OPERATOR_PRINCIPAL
 from tests.simulation.subject import Subject, action, to_seconds
@@ -37,9 +40,11 @@ class ProductionCluster(Subject):
 
     Attributes:
         begun: the number of the cluster's reconciliations that have begun.
-        finished: the number of the latest one that has run to its end, with a quorum to ask.
+        finished: the number of the latest one that has ended, with a quorum to ask. A problem that Sluice reports
+            instead of finishing its steps counts as an end, because it excuses none of the other steps.
         before_request: functions that are called before each request of the operator, to Kubernetes or Kafka.
         after_reconciliation: functions that are called when ``finished`` has risen.
+        after_attempt: functions that are called after each reconciliation, also without a quorum or after an error.
     """
 
     name = "cluster"
@@ -58,6 +63,7 @@ class ProductionCluster(Subject):
         self.read_node = calm_node
         self.begun = self.finished = 0
         self.before_request, self.after_reconciliation = [], []
+        self.after_attempt = []
         self._is_reconciling = False
         self._timers, self._quiet_jumps = {}, 0
         self._broken = {}
@@ -201,13 +207,24 @@ class ProductionCluster(Subject):
             number, had_quorum, self._is_reconciling = self.begun, kafka.has_quorum(), True
             try:
                 outcomes = await reconcile(keys)
+            except (UserError, WaitingError, KubeError):
+                self._note_end(number, is_finished=had_quorum and kafka.has_quorum())
+                raise
+            except KafkaError:
+                self._note_end(number, is_finished=False)
+                raise
             finally:
                 self._is_reconciling = self._is_reconciling and number != self.begun
-            if had_quorum and kafka.has_quorum():
-                self.finished = number
-                for hook in self.after_reconciliation:
-                    hook()
+            self._note_end(number, is_finished=had_quorum and kafka.has_quorum())
             return outcomes
 
         reconciler.reconcile = count_reconciliation
         return reconciler
+
+    def _note_end(self, number, *, is_finished):
+        if is_finished:
+            self.finished = number
+            for hook in self.after_reconciliation:
+                hook()
+        for hook in self.after_attempt:
+            hook()

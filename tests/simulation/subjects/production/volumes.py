@@ -45,6 +45,10 @@ def _may_add_broker(volumes, **_):
     return _has_fields() and volumes.simulation.cluster.layout.count_brokers() < MOST_BROKERS
 
 
+def _may_replace_pool(volumes, **_):
+    return _has_fields() and 0 < volumes.simulation.cluster.layout.brokers.replicas <= 4
+
+
 def _read_pool(claim):
     return claim["metadata"]["labels"]["sluice.dev/pool"]
 
@@ -67,6 +71,8 @@ class Volumes(Subject):
         self._claims, self._most_used = {}, {}
         self._specs, self._capacities = [], {}
         """The pools' storage in each spec since the latest reconciliation ended, and their largest volumes then."""
+        self._last_storage = {}
+        """By pool: its storage in the latest spec that Sluice has reconciled, also after the pool was removed."""
         self._since = {}
         self._levels = {}
         """By broker: its used bytes after their latest noticeable change, and the time of that change."""
@@ -111,18 +117,35 @@ class Volumes(Subject):
                     self.simulation.outages.fill_disk(node=node, time="2h", then=0)
             self._cluster.pass_time(_STEP_SECONDS, jumps=(200, _STEP_SECONDS))
 
+    @action(0.3, percent=(85, 93), when=_has_fields)
+    def fill_disks(self, percent):
+        """A burst fills the fullest disk so far, in a cluster whose volumes may grow."""
+        self.set_limit(headroom=_HEADROOMS[-1], then=0)
+        self._cluster.pass_time(5)
+        self._fill_to(percent)
+        self._pass_slowly(1200)
+
+    @action(0.6, is_stopped=(False, True), when=_may_replace_pool)
+    def fill_disks_of_replaced_pool(self, is_stopped):
+        """The replicas move so slowly that producers fill the old disks in the meantime."""
+        changes, cluster = self.simulation.changes, self._cluster
+        self.set_limit(headroom=_HEADROOMS[-1], then=0)
+        changes.set_throttle(rate=5 * 2**20, then=0)
+        cluster.pass_time(5)
+        node = cluster.list_brokers()[-1]
+        changes.replace_pool(then=0)
+        cluster.pass_time(30)
+        self._fill_to(88)
+        if is_stopped:
+            self.simulation.outages.fill_disk(node=node, time="2h", then=0)
+        self._pass_slowly(600)
+        changes.set_throttle(rate=500 * 2**20, then=0)
+
     @action(0.5, node=list_brokers, when=_may_add_broker)
     def drain_into_starting_broker(self, node):
         """The disks have long been 70 % full, so only the broker that is added has room for most of the replicas."""
-        kafka, cluster = self._kafka, self._cluster
-        orders = kafka.topics["orders"].partitions
-        rooms = [
-            (broker.disk_bytes * 70 // 100 - kafka.count_used_bytes(broker.id)) // count
-            for broker in kafka.brokers.values()
-            if (count := sum(broker.id in partition.replicas for partition in orders))
-        ]
-        self._write(max(0, min(rooms)))
-        self._note_usage()
+        cluster = self._cluster
+        self._fill_to(70)
         cluster.pass_time(_FORECAST_SECONDS + 60, jumps=(7200,))
         self.set_limit(headroom=_HEADROOMS[-1], then=0)
         self.simulation.changes.scale(by=1, then=0)
@@ -149,6 +172,21 @@ class Volumes(Subject):
         self._server.claims.knows_attributes, self._server.claims.largest = True, None
         self._server.merge("StorageClass", None, STORAGE_CLASS, {"allowVolumeExpansion": True})
 
+    def _fill_to(self, percent):
+        kafka = self._kafka
+        orders = kafka.topics["orders"].partitions
+        rooms = [
+            (broker.disk_bytes * percent // 100 - kafka.count_used_bytes(broker.id)) // count
+            for broker in kafka.brokers.values()
+            if (count := sum(broker.id in partition.replicas for partition in orders))
+        ]
+        self._write(max(0, min(rooms)))
+        self._note_usage()
+
+    def _pass_slowly(self, seconds):
+        """Let time pass with enough reconciliations for the checks to hold Sluice responsible."""
+        self._cluster.pass_time(seconds, jumps=(seconds / 8,))
+
     def _write(self, size):
         self._note_usage()
         self._written += size
@@ -170,6 +208,14 @@ class Volumes(Subject):
         """The claims of the nodes that have a pod, and whose pool is in the spec."""
         claims, running = self._server.peek_all(CLAIM, CLUSTER.namespace), self._cluster.nodes.processes
         return [one for one in claims if read_node_id(one) in running and _read_pool(one) in self._specs[-1]] or claims
+
+    def _list_claims_of_removed_pools(self):
+        """The claims of brokers that still have replicas."""
+        removed = self._last_storage.keys() - self._specs[-1].keys()
+        nodes = self._cluster.nodes.processes.keys() & self._kafka.brokers.keys()
+        claims = self._server.peek_all(CLAIM, CLUSTER.namespace)
+        claims = [one for one in claims if _read_pool(one) in removed and read_node_id(one) in nodes]
+        return [one for one in claims if self._kafka.list_partitions(read_node_id(one))]
 
     def _measure_share(self, node):
         return self._kafka.count_used_bytes(node) / self._kafka.brokers[node].disk_bytes
@@ -193,6 +239,8 @@ class Volumes(Subject):
     def _note_claim(self, change, claim):
         before, self._claims[claim["metadata"]["uid"]] = self._claims.get(claim["metadata"]["uid"]), claim
         specs = [spec[_read_pool(claim)] for spec in self._specs if _read_pool(claim) in spec]
+        if not specs and _read_pool(claim) in self._last_storage:
+            specs = [self._last_storage[_read_pool(claim)]]
         if change == "DELETED" or processes.CURRENT.get() is None or not specs:
             return
         size, name = measure_claim(claim), claim["metadata"]["name"]
@@ -254,6 +302,10 @@ class Volumes(Subject):
                 self._capacities[pool] = max(self._capacities.get(pool, 0), measure_capacity(claim))
                 for check, seconds in self._list_debts(claim, self._specs[-1][pool]):
                     overdue[check, claim["metadata"]["name"]] = seconds
+        self._last_storage |= self._specs[-1]
+        for claim in self._list_claims_of_removed_pools():
+            for check, seconds in self._list_debts_of_room(claim, self._last_storage[_read_pool(claim)]):
+                overdue[check, f"{claim['metadata']['name']}, whose pool has left the spec"] = seconds
         self._since = {key: self._since.get(key, (now, cluster.finished)) for key in overdue}
         for key, (since, number) in self._since.items():
             if now - since <= overdue[key]:
@@ -263,13 +315,16 @@ class Volumes(Subject):
 
     def _list_debts(self, claim, storage):
         """Each promise about a claim that isn't kept now, and the seconds for which that is allowed."""
-        node, size = read_node_id(claim), measure_claim(claim)
         wanted, present = (
             storage.get("volumeAttributesClassName"),
             claim["status"].get("currentVolumeAttributesClassName"),
         )
         if wanted not in (None, present) and self.simulation.is_ready(CLUSTER):
             yield "a cluster isn't ready while a volume lacks its attributes", _REPORT_SECONDS
+        yield from self._list_debts_of_room(claim, storage)
+
+    def _list_debts_of_room(self, claim, storage):
+        node, size = read_node_id(claim), measure_claim(claim)
         if "growTo" not in storage or self.simulation.get_condition(CLUSTER, "VolumesCanGrow").get("status") == "False":
             return
         if size >= _read_bytes(storage, "growTo"):
