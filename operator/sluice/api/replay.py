@@ -289,8 +289,8 @@ class ReplayJobSpec(Model):
         ge=0,
         description=(
             "Number of seconds after which a finished ReplayJob is deleted. By default, it is kept. A ReplayJob that "
-            "was refused or has failed is always kept, unless it is a dry run, because a GitOps tool would apply it "
-            "again and so repeat the attempt."
+            "was refused, or a Rewind that has failed, is always kept unless it is a dry run, because a GitOps tool "
+            "would apply it again and so repeat the attempt."
         ),
     )
 

@@ -1788,8 +1788,8 @@ spec:
                 minimum: 0
                 type: integer
                 description: Number of seconds after which a finished ReplayJob is deleted. By default, it is kept. A ReplayJob
-                  that was refused or has failed is always kept, unless it is a dry run, because a GitOps tool would apply
-                  it again and so repeat the attempt.
+                  that was refused, or a Rewind that has failed, is always kept unless it is a dry run, because a GitOps tool
+                  would apply it again and so repeat the attempt.
                 format: int64
             required:
             - clusterRef

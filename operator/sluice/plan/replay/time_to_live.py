@@ -23,4 +23,7 @@ def outlives_ttl(spec: ReplayJobSpec, phase: ReplayPhase | None) -> bool:
     if phase is ReplayPhase.CANCELLED:
         # A Redrive gets its key in the ledger only when its dead-letter topic is known.
         return spec.mode is not Mode.REWIND and not spec.sources
-    return phase in (ReplayPhase.REFUSED, ReplayPhase.FAILED)
+    if phase is ReplayPhase.FAILED:
+        # A Copy or a Redrive only continues what it has begun, but a late Rewind overwrites the offsets of that day.
+        return spec.mode is Mode.REWIND
+    return phase is ReplayPhase.REFUSED

@@ -173,9 +173,11 @@ class PacedReplays(Subject):
         took = simulation.now - attempt.applied
         has_failed = simulation.get_condition(attempt.key, "Failed").get("reason") == "DeadlineExceeded"
         self._require(has_failed and took >= deadline - 1, "a replay fails when its deadline is over", attempt, took)
-        simulation.wait((ttl or 10) + 7)
-        check = "a ReplayJob that has failed remains, so that no GitOps tool starts it again"
-        self._require(simulation.get(attempt.key) is not None, check, attempt, ttl)
+        check = "a finished ReplayJob stays for its ttlSecondsAfterFinished"
+        simulation.wait((ttl or 10) - 5)
+        self._require(simulation.get(attempt.key) is not None, check, attempt, "it is gone")
+        simulation.wait(12)
+        self._require((simulation.get(attempt.key) is None) == bool(ttl), check, attempt, ttl)
         simulation.workers.remove(attempt)
 
     def _create_topics(self, partitions=1):

@@ -1,4 +1,4 @@
-"""The TTL deletes only ReplayJobs that do nothing if a GitOps tool applies them again."""
+"""The TTL deletes no ReplayJob that could start days later if a GitOps tool applies it again."""
 
 import pytest
 
@@ -13,18 +13,17 @@ REDRIVE_WITHOUT_TOPIC = {
     "source": {"deadLettersOf": "g"},
     "redrive": {"format": "Spring", "topics": [{"origin": "a"}]},
 }
-UNRECORDED = {ReplayPhase.REFUSED, ReplayPhase.FAILED}
 
 
 @pytest.mark.parametrize(
     ("fields", "kept"),
     [
-        (COPY, UNRECORDED),
-        (REWIND, UNRECORDED),
-        (REDRIVE_WITHOUT_TOPIC, UNRECORDED | {ReplayPhase.CANCELLED}),
+        (COPY, {ReplayPhase.REFUSED}),
+        (REWIND, {ReplayPhase.REFUSED, ReplayPhase.FAILED}),
+        (REDRIVE_WITHOUT_TOPIC, {ReplayPhase.REFUSED, ReplayPhase.CANCELLED}),
         (COPY | {"dryRun": True}, set()),
     ],
 )
-def test_ends_that_the_ledger_does_not_record_outlive_the_ttl(fields, kept):
+def test_replays_that_never_started_and_failed_rewinds_outlive_the_ttl(fields, kept):
     spec = ReplayJobSpec.model_validate({"clusterRef": {"name": "demo"}, "ttlSecondsAfterFinished": 60, **fields})
     assert {phase for phase in ENDED if outlives_ttl(spec, phase)} == kept
