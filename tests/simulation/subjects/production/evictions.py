@@ -61,6 +61,9 @@ class Evictions(Subject):
     @action(0.5, node=list_brokers, time=("10m", "2h"), when=_is_serving)
     def delete_claim(self, node, time):
         """Somebody deletes the claim of a running pod by mistake, and rescues the volume after that time."""
+        self._let_budget_open()
+        if not self._cluster.is_serving(node):
+            return
         name = self._deleted_claims[node] = find_claim_name(self._nodes.processes[node].pod)
         protection = {"metadata": {"finalizers": ["kubernetes.io/pvc-protection"]}}
         self._server.merge(_CLAIM, CLUSTER.namespace, name, protection)
@@ -74,10 +77,15 @@ class Evictions(Subject):
         if "template" not in self._cluster.fields:
             self._create_secret()
             self.simulation.changes.set_template({"env": [_VARIABLE]})
+        self._let_budget_open()
         self._server.delete("Secret", CLUSTER.namespace, SECRET)
         self._is_secret_missing = True
         self.simulation.outages.end_after(time, self._create_secret)
         self._cluster.pass_time(180, jumps=(70,))
+
+    def _let_budget_open(self):
+        """In the first minute after a node's start, Sluice checks more than it does in a quiet cluster."""
+        self._cluster.pass_time(140, jumps=(70,))
 
     def _create_secret(self):
         metadata = {"name": SECRET, "namespace": CLUSTER.namespace}
