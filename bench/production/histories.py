@@ -34,7 +34,15 @@ _DEFECTS_OF_0_4: Final = {
     "one refused or terminating object stops all upkeep": (
         f"doesn't stop the replacement of a lost broker|{_STALE}.*(nearly full|more or less).*refuses or holds"
     ),
+    "the last copy is deleted after a restore of the controllers": "loses its last copy .*deletion of the stray folder",
     "a pool that is being replaced loses growTo": "needs room gets it.*whose pool has left the spec",
+    "an Erasure forgets a removed broker's volume": "an Erasure lists every disk .*of the removed broker",
+    "replacing a listener cuts off its clients": "every address that a broker advertises .*no Service leads there",
+    "a rolling restart refuses evictions until its end": "lets a waiting drain go first: a drain deletes",
+    "a node that can't restart may be evicted": "a node that wouldn't come back with its data isn't evicted",
+    "moves starve each other": "moves that would each fit into the throttle don't starve each other",
+    "a broker that refills its disk rolls an upgrade back": f"{_ROLLBACK}: .* is ready, but didn't catch up",
+    "the machine of a hung broker can't be drained": "a broker that Kafka has fenced for minutes may be evicted",
 }
 _SEARCHES: Final = {
     "rediscovered": (RELEASE_0_3, _DEFECTS_OF_0_3),
