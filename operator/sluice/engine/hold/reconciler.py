@@ -38,6 +38,7 @@ from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.read_only import describe_pending_changes, is_read_only, says_read_only
 from sluice.plan.stored_standby_status import get_standby_status
+from sluice.plan.text import name_items
 
 logger = logging.getLogger(__name__)
 
@@ -138,8 +139,8 @@ class HoldSync:
         checked: UIDs of the new holds that were checked.
         refused: new holds that are refused, and why.
         unrecorded: holds that are over, but stay, since the audit log can't be written, Kafka hides a topic, or a
-            hold without an object has one of their topics.
-        failed: holds whose status can't be written, or one of whose topics can't be changed. The others continue.
+            hold that has failed or has no object wants one of their topics.
+        failed: holds that can't be checked, whose status can't be written, or one of whose topics can't be changed.
         unchangeable: the topics whose ``cleanup.policy`` Kafka has refused to change.
         policy_error: the reason why the admission policy isn't up to date.
         in_force: the topics of each active hold by the audit log; None until an ending hold needs them.
@@ -242,7 +243,7 @@ class HoldSync:
             try:
                 error = await find_hold_refusal(self.context, hold, self.cluster, self.admin, self.observed)
             except (KafkaRefusedError, KubeError) as failure:
-                self.refused[hold.key] = failure
+                self.failed[hold.key] = failure
                 continue
             if error is not None:
                 self.refused[hold.key] = error
@@ -269,10 +270,25 @@ class HoldSync:
                 self.unrecorded[hold.key] = hidden
                 continue
             try:
+                self._wait_for_failed_holds(hold)
                 await self._wait_for_lost_holds(hold)
                 await audit_hold_end(self.context, self.cluster, self.admin, hold, end)
             except (KafkaError, WaitingError) as error:
                 self.unrecorded[hold.key] = error
+
+    def _wait_for_failed_holds(self, ending: RetentionHold) -> None:
+        """Keep an ending hold until the holds that follow it have copied its record of the topics' former policies."""
+        remembered = {topic.name for topic in ending.status.topics}
+        for hold in self.holds:
+            if hold.key not in self.failed or find_hold_end(hold, self.now) is not None:
+                continue
+            lacking = set(hold.spec.topics) - {topic.name for topic in hold.status.topics}
+            if shared := sorted(lacking & remembered):
+                message = (
+                    f"this hold is over, but its topics remain held, because {hold.key} hasn't been able to take over "
+                    f"{name_items('topic', shared)} yet. Resolve the error of that hold, or release it"
+                )
+                raise WaitingError(Reason.HELD, message, retry_after=_RETRY_SECONDS)
 
     async def _wait_for_lost_holds(self, ending: RetentionHold) -> None:
         if self.in_force is None:

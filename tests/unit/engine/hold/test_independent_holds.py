@@ -1,13 +1,17 @@
 """A problem of one hold, of one topic or of the admission policy doesn't stop the other holds."""
 
+import pytest
+
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
+from sluice.engine.hold import reconciler
+from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kube.errors import KubeError
 from sluice.plan.hold.deny_acls import topic_deny_acls
-from tests.unit.engine.hold.test_reconciler import closed, held, no_pauses, policy, release, world
+from tests.unit.engine.hold.test_reconciler import RULES, closed, held, no_pauses, policy, release, world
 from tests.unit.engine.world import refuse_writes
 
 __all__ = ["no_pauses", "world"]
@@ -80,3 +84,41 @@ async def test_a_topic_that_kafka_does_not_hold_stops_no_other_hold(world, monke
     results = await world.reconcile(stuck, other)
     assert isinstance(results[stuck], KafkaRefusedError)
     assert world.condition(other) == ("True", "Enforced")
+
+
+async def refuse_check(*_):
+    raise KafkaRefusedError(Reason.KAFKA_REFUSED, "not authorized", code="CLUSTER_AUTHORIZATION_FAILED")
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+@pytest.mark.parametrize("failure", ["status", "check"])
+async def test_an_ending_hold_keeps_a_topic_until_a_failed_hold_has_taken_it_over(
+    world, monkeypatch, failure, is_deleted
+):
+    ending = held(world, "ending")
+    other = held(world, "other", ("plain",))
+    await world.settle(ending, other)
+    following = held(world, "following")
+    release(world, ending)
+    release(world, other)
+    if is_deleted:
+        world.delete(ending)
+    with monkeypatch.context() as patches:
+        if failure == "status":
+            refuse_writes(world.kubernetes, following, 500, "InternalError", "etcd leader changed")
+        else:
+            patches.setattr(reconciler, "find_hold_refusal", refuse_check)
+        results = await world.reconcile(ending, following, other)
+    assert policy(world) == ""
+    assert world.acls == RULES
+    assert isinstance(results[ending], WaitingError)
+    assert "legal/following" in str(results[ending])
+    assert policy(world, "plain") is None
+    world.kubernetes.before_write = None
+    await world.settle(ending, following)
+    assert policy(world) == ""
+    assert world.condition(following) == ("True", "Enforced")
+    release(world, following)
+    await world.settle(following)
+    assert policy(world) == "compact,delete"
+    assert not world.acls
