@@ -127,6 +127,7 @@ async def _store(context: Context, cluster: Cluster, record: StrayDeletion | Non
     await conditions.write_fields(context, cluster, {"strayDeletion": patch})
     status = cast("MessagingClusterStatus", known_status(MESSAGING_CLUSTER, context.index.get(cluster.key) or {}))
     if (stored := status.stray_deletion) is not None and not stored.is_open:
-        level = "Normal" if stored.state is StrayDeletionState.DELETED else "Warning"
-        context.events.publish(cluster, level, Reason.STRAY_FOLDERS, describe_deletion_end(stored))
+        is_deleted = stored.state is StrayDeletionState.DELETED
+        message = describe_deletion_end(stored)
+        context.events.publish(cluster, "Normal" if is_deleted else "Warning", Reason.STRAY_FOLDERS, message)
     return replace(cluster, status=cluster.status.model_copy(update={"stray_deletion": stored}))
