@@ -14,7 +14,6 @@ def test_the_volume_of_a_broker_that_was_removed_while_it_was_down_is_a_copy_unt
     with story("production", 11) as simulation:
         node = simulation.cluster.list_brokers()[-1]
         simulation.leftovers.remove_lost_broker()
-        simulation.cluster.wait(time="3m")
         [volume] = [one for one in simulation.get_status(CLUSTER)["volumes"] if one["state"] == "Retired"]
         assert volume["broker"] == node
         assert simulation.leftovers.find_copies() == [f"unchecked PersistentVolumeClaim {volume['claim']}"]

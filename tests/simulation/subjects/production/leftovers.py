@@ -50,6 +50,7 @@ class Leftovers(Subject):
         self._cluster.wait(time="3m", then=0)
         self.simulation.changes.scale(by=-1, then=0)
         self._cluster.pass_time(2 * 3600, until=lambda: node not in self._kafka.brokers)
+        self._cluster.wait(time="3m", then=0)
         self.erase(then=0)
 
     @action(0.6, when=lambda leftovers: leftovers._kafka.has_quorum())

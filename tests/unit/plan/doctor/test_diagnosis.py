@@ -166,7 +166,6 @@ class TestObjects:
             "TopicRecreated",
             "Approved",
             "GlassBroken",
-            "StrayFolders",
             "FactsLost",
             "StartNotSet",
             "InexactStart",
