@@ -70,6 +70,23 @@ def test_a_node_whose_claim_is_being_deleted_is_not_evicted_but_the_others_are(m
         assert evicted == [2]
 
 
+def test_a_node_is_not_evicted_while_a_finalizer_delays_the_deletion_of_its_stateful_set():
+    with story("production", THREE_COMBINED_NODES) as simulation:
+        stateful_set = ("StatefulSet", CLUSTER.namespace, "demo-nodes-1")
+        simulation.kubernetes.merge(*stateful_set, {"metadata": {"finalizers": ["example.com/hold"]}})
+        simulation.kubernetes.delete(*stateful_set)
+        simulation.cluster.wait(time="3m")
+        assert 1 in simulation.cluster.list_brokers()
+        assert 1 not in list_evictable(simulation)
+        assert "demo-nodes-1 wouldn't start again" in simulation.get_condition(CLUSTER)["message"]
+
+        simulation.outages.note_failure(1)
+        simulation.kubernetes.merge(*stateful_set, {"metadata": {"finalizers": None}})
+        simulation.kubernetes.delete(*stateful_set, force=True)
+        simulation.cluster.settle()
+        assert list_evictable(simulation) == [0, 1, 2]
+
+
 def test_nodes_whose_secret_is_missing_are_not_evicted_even_if_their_pool_has_left_the_spec():
     with story("production", FOUR_BROKERS) as simulation:
         simulation.evictions.delete_needed_secret(time="2h")

@@ -24,6 +24,7 @@ _HUNG: Final = (
     "its pod is ready, but Kafka has fenced it for more than five minutes. Check its log, its disk and its Kubernetes "
     "node, and then restart it or drain that Kubernetes node"
 )
+_NO_STATEFUL_SET: Final = "its StatefulSet is missing or is being deleted, so Kubernetes wouldn't create another pod"
 
 
 def add_leftover_nodes(objects: ClusterObjects, view: NodesView, now: datetime) -> NodesView:
@@ -110,12 +111,15 @@ def _observe_leftover(objects: ClusterObjects, stateful_set: Body, now: datetime
 
 def _add_pod_facts(objects: ClusterObjects, node: NodeState, now: datetime) -> NodeState:
     pod = objects.get("Pod", names.pod(node.name))
-    node = replace(node, present_lacks=explain_missing_needs(objects.get("StatefulSet", node.name), objects.absent))
+    stateful_set = objects.get("StatefulSet", node.name)
+    node = replace(node, present_lacks=explain_missing_needs(stateful_set, objects.absent))
     if pod is None or _is_scaled_down(objects, node.name):
         # A controller has no time in the status, so a refused pod of a leaving node counts at once.
         # So does a node that Sluice can't create.
-        is_unawaited = node.leaving or objects.get("StatefulSet", node.name) is None
+        is_unawaited = node.leaving or stateful_set is None
         return replace(node, stopping=True, overdue=is_unawaited and node.name in objects.delays)
+    if stateful_set is None or "deletionTimestamp" in stateful_set["metadata"]:
+        node = replace(node, present_lacks=_NO_STATEFUL_SET)
     since, recovery = unready_since(pod), objects.recoveries.get(node.name)
     # An operator that has just started may not have seen the broker's metrics yet.
     may_recover = recovery is not None and not recovery.recovering and recovery.is_worth_waiting_for(now)

@@ -82,7 +82,7 @@ class NodeState:
     lacks: str = ""
     """The reason why the pod of its restart couldn't start, if that template refers to an object that is missing."""
     present_lacks: str = ""
-    """The same for the template that its StatefulSet has now, from which the pod after an eviction is made."""
+    """The same for the pod after an eviction, which needs a working StatefulSet and uses its present template."""
     certificate_expired: bool = False
     """The node runs with an expired certificate, so no TLS connection to or from it succeeds."""
     pod_blocked: bool = False

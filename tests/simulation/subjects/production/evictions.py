@@ -1,6 +1,6 @@
 """Hung brokers, and nodes that wouldn't come back from an eviction; and the checks of what the budget allows for them.
 
-A node is *pinned* while its claim is being deleted, or a Secret that its next pod needs is missing.
+A node is *pinned* while its claim or StatefulSet is being deleted, or a Secret that its next pod needs is missing.
 """
 
 from tests.simulation.kubernetes.evictions import may_evict
@@ -106,8 +106,10 @@ class Evictions(Subject):
     def _explain_pinned(self):
         """Why each serving node that is pinned is so, by its id."""
         pinned = {node: f"its claim {name} is being deleted" for node, name in self._deleted_claims.items()}
-        for body in self._server.peek_all("StatefulSet", CLUSTER.namespace) if self._is_secret_missing else ():
-            if _VARIABLE in body["spec"]["template"]["spec"]["containers"][0]["env"]:
+        for body in self._server.peek_all("StatefulSet", CLUSTER.namespace):
+            if "deletionTimestamp" in body["metadata"]:
+                pinned[read_node_id(body)] = "its StatefulSet is being deleted"
+            elif self._is_secret_missing and _VARIABLE in body["spec"]["template"]["spec"]["containers"][0]["env"]:
                 pinned[read_node_id(body)] = f"its Secret {SECRET} is missing"
         return {node: why for node, why in pinned.items() if self._cluster.is_serving(node)}
 
