@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
+from datetime import datetime
 from typing import Final
 
 from sluice.api.objects import Cluster, Key
@@ -22,7 +23,7 @@ from sluice.engine.runtime.node_measurements import refresh_node_readiness
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body
-from sluice.plan.late_requests import REQUEST_LIMIT_TEXT
+from sluice.plan.late_requests import REQUEST_LIMIT, REQUEST_LIMIT_TEXT
 from sluice.plan.text import name_items
 
 _LOG = logging.getLogger(__name__)
@@ -115,8 +116,9 @@ class ClusterData:
     def _is_too_late(self, cluster: Cluster, objects: ClusterObjects) -> bool:
         """Whether the request has expired before the first volume was deleted. Kafka has kept running since then."""
         volumes = list(_volumes(cluster, objects))
-        has_begun = not volumes or any("deletionTimestamp" in body["metadata"] for body in volumes)
-        return not has_begun and self._context.clock() > find_deletion_deadline(self._context, cluster)
+        deadline = find_deletion_deadline(self._context, cluster)
+        has_begun = not volumes or any(_was_deleted_in_time(body, deadline) for body in volumes)
+        return not has_begun and self._context.clock() > deadline
 
     def _warn_of_kept_data(self, cluster: Cluster) -> None:
         message = (
@@ -126,6 +128,12 @@ class ClusterData:
         )
         _LOG.warning("%s: %s", cluster.key, message)
         self._context.events.publish(cluster, "Warning", "VolumesKept", message)
+
+
+def _was_deleted_in_time(claim: Body, deadline: datetime) -> bool:
+    """Whether a claim was deleted while the request was valid. At any other time, somebody else has deleted it."""
+    deleted = claim["metadata"].get("deletionTimestamp")
+    return deleted is not None and deadline - REQUEST_LIMIT <= datetime.fromisoformat(deleted) <= deadline
 
 
 async def _disown(objects: ClusterObjects) -> None:
