@@ -17,7 +17,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.observability.metrics import Labels
 from sluice.plan.cluster.disk_forecast import WINDOW, DiskSample, assess_disk, warn_of_full_disk
-from sluice.plan.cluster.upgrade.lag_trend import LagTrend
+from sluice.plan.cluster.upgrade.lag_trend import CatchUpTrend
 from sluice.plan.cluster.volume_limits import find_pool
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas.follower_lag import (
@@ -51,7 +51,7 @@ class DiskMonitor:
         self._entries: dict[Key, dict[int, BrokerStorage]] = {}
         """Each broker's last entry. The status lacks it while the broker is away, and a warning must outlast that."""
         self._room: dict[Key, dict[int, deque[DiskSample]]] = {}
-        self._trends: dict[Key, LagTrend] = context.index.make_cluster_cache()
+        self._trends: dict[Key, CatchUpTrend] = context.index.make_cluster_cache()
 
     async def measure(
         self, cluster: Cluster, snapshot: KafkaSnapshot, serving: Collection[int], *, is_moving: bool = False
@@ -81,7 +81,7 @@ class DiskMonitor:
             (cluster.namespace, cluster.name, str(broker), topic): float(lag)
             for (broker, topic), lag in largest_lags(lagging, ends).items()
         }
-        self._trends[cluster.key] = self._trends.get(cluster.key, LagTrend()).add(total_lags(lagging, ends), now)
+        self._trends[cluster.key] = self._trends.get(cluster.key, CatchUpTrend()).add(total_lags(lagging, ends), now)
         copying = serving if is_moving or is_being_filled(cluster) else {replica.broker for replica in lagging}
         size: dict[Labels, float] = {}
         free: dict[Labels, float] = {}
@@ -123,7 +123,7 @@ class DiskMonitor:
 
     def find_gaining(self, key: Key) -> frozenset[int]:
         """Ids of a cluster's brokers whose lag is falling."""
-        return self._trends.get(key, LagTrend()).gaining
+        return self._trends.get(key, CatchUpTrend()).gaining
 
     def _remember(self, key: Key, broker: int, measured: DiskSample) -> Sequence[DiskSample]:
         known = self._room.setdefault(key, {}).setdefault(broker, deque())

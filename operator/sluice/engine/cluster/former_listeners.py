@@ -1,4 +1,4 @@
-"""What clients still need of the listeners that have left the spec (`sluice.plan.cluster.former_listeners`)."""
+"""Services and routes of the listeners that have left the spec (see `sluice.plan.cluster.former_listeners`)."""
 
 from __future__ import annotations
 

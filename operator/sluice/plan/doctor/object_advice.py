@@ -123,6 +123,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.WAITING_FOR_CERTIFICATE: Advice(Severity.WARNING, "the new certificate or CA", transient=True),
     Reason.MACHINE_LOST: Advice(Severity.ERROR, "rolling restarts, upgrades, and partitions on these nodes"),
     Reason.DISK_FAILED: Advice(Severity.ERROR, "rolling restarts, upgrades, and partitions on these nodes", _PODS),
+    Reason.NODE_CANNOT_RESTART: Advice(Severity.ERROR, "restarts and evictions of these nodes", _CLAIMS),
     Reason.UNCLEAN_ELECTION: Advice(Severity.WARNING, "reads and writes of the partition", _PODS),
     Reason.UNCLEAN_ELECTION_REFUSED: Advice(Severity.ERROR, "reads and writes of the partition, if it has no leader"),
     Reason.GROWING_VOLUMES: Advice(Severity.WARNING, "the new size", _CLAIMS, transient=True),

@@ -11,22 +11,22 @@ _PERIOD: Final = timedelta(minutes=5)
 """The time over which lags are compared. In a shorter time, a pause of the producers would look like progress."""
 
 
-class _Measurement(NamedTuple):
+class _LagSample(NamedTuple):
     at: datetime
     lags: Mapping[int, int]
 
 
 @dataclass(frozen=True)
-class LagTrend:
+class CatchUpTrend:
     """The lags of a cluster's brokers in the last minutes, and the one measurement before these; the oldest first."""
 
-    measurements: Sequence[_Measurement] = field(default=())
+    measurements: Sequence[_LagSample] = field(default=())
 
-    def add(self, lags: Mapping[int, int], now: datetime) -> LagTrend:
+    def add(self, lags: Mapping[int, int], now: datetime) -> CatchUpTrend:
         """The trend with a new measurement: the records by which each broker is behind, as far as that is known."""
         recent = [known for known in self.measurements if now - known.at < _PERIOD]
         earlier = [known for known in self.measurements if now - known.at >= _PERIOD]
-        return LagTrend([*earlier[-1:], *recent, _Measurement(now, lags)])
+        return CatchUpTrend([*earlier[-1:], *recent, _LagSample(now, lags)])
 
     @property
     def gaining(self) -> frozenset[int]:

@@ -2,7 +2,7 @@
 
 from datetime import UTC, datetime, timedelta
 
-from sluice.plan.cluster.upgrade.lag_trend import LagTrend
+from sluice.plan.cluster.upgrade.lag_trend import CatchUpTrend
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas.follower_lag import LaggingReplica, total_lags
 
@@ -11,7 +11,7 @@ BEGIN = datetime(2027, 1, 1, tzinfo=UTC)
 
 def measure_each_minute(*lags):
     """The trend of broker 1. None: its lag couldn't be measured."""
-    trend = LagTrend()
+    trend = CatchUpTrend()
     for minute, lag in enumerate(lags):
         trend = trend.add({} if lag is None else {1: lag}, BEGIN + timedelta(minutes=minute))
     return trend
