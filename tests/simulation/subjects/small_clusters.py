@@ -66,6 +66,22 @@ class SmallCluster(Subject):
         self._apply()
         self._settle()
 
+    @action(1, always=True, when=lambda small, **_: small._layout.brokers.replicas > 0)
+    def scale_down_by_mistake(self):
+        """A topic has a replica on every broker, so the removal is refused until the user reverts the edit."""
+        before = self._read_configuration()
+        replicas = self._layout.brokers.replicas
+        self._kafka.create_topic("everywhere", 1, replicas=self._layout.count_brokers())
+        self._layout.brokers.replicas = 0
+        self._apply()
+        self._cluster.pass_time(300, jumps=(60,))
+        if (after := self._read_configuration()) != before:
+            self.simulation.violate("a refused removal changes no defaults", f"{before} became {after}")
+        self._layout.brokers.replicas = replicas
+        self._apply()
+        self._settle()
+        self._kafka.delete_topic("everywhere")
+
     def heal(self):
         self._cluster.settle()
         self.simulation.skip(_FORECAST_SECONDS, looks=1)

@@ -1,5 +1,6 @@
 """Stories of clusters with fewer than three brokers."""
 
+from sluice.engine.cluster.step_values import DesiredNodes
 from tests.simulation.history import story
 from tests.simulation.subjects.cluster import CLUSTER
 
@@ -34,3 +35,34 @@ def test_internal_topics_follow_a_cluster_down_to_one_broker_and_up_again():
         for brokers in (3, 1, 3):
             simulation.small.scale(brokers=brokers)
             assert len(simulation.kafka.find_partition("__consumer_offsets", 0).replicas) == brokers
+
+
+def test_a_refused_scale_down_lowers_no_defaults_and_restarts_no_node():
+    with story("small", 1) as simulation:
+        simulation.small.scale(brokers=3)
+        processes = simulation.cluster.nodes.processes
+        starts = {node: process.started for node, process in processes.items()}
+        simulation.small.scale_down_by_mistake()
+        assert any("can't be removed: 1 broker would remain" in one.text for one in simulation.notices)
+        assert {node: process.started for node, process in processes.items()} == starts
+        assert int(simulation.kafka.default_config["min.insync.replicas"]) == 2
+
+
+def test_a_broker_leaves_although_an_earlier_release_has_raised_the_defaults_for_it(monkeypatch):
+    with story("small", 1) as simulation:
+        simulation.small.scale(brokers=2)
+        cluster = simulation.cluster
+        with monkeypatch.context() as earlier:
+            earlier.setattr(DesiredNodes, "count_brokers", lambda desired, _: len(desired.broker_ids))
+            cluster.layout.brokers.name = "fresh"
+            assert cluster.apply()
+            assert cluster.pass_time(600, until=lambda: len(simulation.kafka.list_serving()) == 3)
+            simulation.kafka.create_topic(AUDIT, 1, {"min.insync.replicas": 2}, placements=[[100, 0, 200]])
+            cluster.pass_time(300, jumps=(60,))
+            assert cluster.list_brokers() == [0, 100, 200]
+            assert int(simulation.kafka.default_config["min.insync.replicas"]) == 2
+
+        cluster.settle()
+        cluster.pass_time(200, jumps=(60,))
+        assert cluster.list_brokers() == [0, 200]
+        assert int(simulation.kafka.default_config["min.insync.replicas"]) == 1

@@ -62,7 +62,7 @@ async def apply_dynamic_config(
     """Bring the dynamic settings of ``spec.config`` into effect, except changes that delete records without consent.
 
     Args:
-        brokers: the number of brokers in the spec.
+        brokers: the number of brokers that the replication defaults follow.
         serving: ids of the brokers whose values in effect are checked.
 
     Raises:

@@ -86,7 +86,7 @@ class RunningKafka:
                 for change in votes.changes:
                     self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
                 view, quorum = replace(view, votes=votes), votes.quorum
-            brokers = observed.desired.count_brokers(cluster.spec)
+            brokers = observed.desired.count_brokers_for_defaults(cluster.spec)
             config = await apply_dynamic_config(self._context, cluster, admin, brokers, serving)
             view = replace(view, rates=config.rates, problems=config.problems)
             view = replace(view, misconfigured=config.unverified, warnings=config.warnings, cordons=config.cordons)

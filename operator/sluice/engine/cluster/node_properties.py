@@ -7,6 +7,8 @@ from sluice.manifests import labels, node_files
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.node_files import CONFIG_PART, PROPERTIES
+from sluice.manifests.statefulset import files_of
+from sluice.plan.cluster.broker_config import read_broker_count
 from sluice.plan.cluster.thread_counts import with_thread_counts
 
 
@@ -36,6 +38,17 @@ async def ensure_properties(objects: ClusterObjects, node: Node, wanted: Body) -
             text = other["data"][PROPERTIES]
             if (updated := with_thread_counts(text, objects.cluster.spec.config)) != text:
                 await objects.patch(other, {"data": {PROPERTIES: updated}})
+
+
+def count_configured_brokers(objects: ClusterObjects) -> int:
+    """The number of brokers that the nodes' present defaults are for; 0 if unknown. While nodes differ, the lowest."""
+    counts = [
+        read_broker_count((config_map.get("data") or {}).get(PROPERTIES, ""), objects.cluster.spec.config)
+        for stateful_set in objects.all("StatefulSet")
+        for name in files_of(stateful_set)
+        if (config_map := objects.get("ConfigMap", name)) is not None
+    ]
+    return min(filter(None, counts), default=0)
 
 
 def _is_config_of(config_map: Body, node: Node) -> bool:

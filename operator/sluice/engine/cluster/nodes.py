@@ -19,7 +19,7 @@ from sluice.engine.cluster.former_listeners import FormerListeners
 from sluice.engine.cluster.keys.broker_certificate_secrets import WantedFiles
 from sluice.engine.cluster.keys.company_pki import PresentedCertificates
 from sluice.engine.cluster.keys.node_certificate_modes import NodeKeys
-from sluice.engine.cluster.node_properties import build_properties, ensure_properties
+from sluice.engine.cluster.node_properties import build_properties, count_configured_brokers, ensure_properties
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import note_missing_needs
 from sluice.engine.cluster.step_values import DesiredNodes
@@ -134,7 +134,8 @@ class NodeBuilder:
         leaving = planned.leaving | {node.id for node in leftover}
         where = replace(where, missing=[*where.missing, *sorted(routed.unserved)])
         served = self._served - routed.unserved - own.unserved(self._cluster)
-        desired = DesiredNodes(nodes, stateful_sets, where, leaving, leftover, problems, served)
+        configured = count_configured_brokers(self._objects)
+        desired = DesiredNodes(nodes, stateful_sets, where, leaving, leftover, problems, served, configured)
         configs = {node.id: self._build_config(node, desired) for node in complete}
         if has_authorities:
             # Without the company's certificates, brokers would get Sluice's own instead. So they keep what they have.
@@ -317,7 +318,7 @@ class NodeBuilder:
     def _build_config(self, node: Node, desired: DesiredNodes) -> Body:
         shared = broker_config.ClusterConfig(
             controllers=self._controllers(desired),
-            brokers=desired.count_brokers(self._cluster.spec),
+            brokers=desired.count_brokers_for_defaults(self._cluster.spec),
             config=self._cluster.spec.config,
             logins=self._cluster.spec.keys is not None or self._identity.logins or bool(self._cluster.status.logins),
             tokens=self._tokens,

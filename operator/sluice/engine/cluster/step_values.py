@@ -47,6 +47,7 @@ class DesiredNodes:
         leftover: leaving brokers that Sluice no longer updates.
         problems: parts of the spec that aren't done.
         served: names of the listeners that every broker has.
+        configured_brokers: the number of brokers that the nodes' present defaults are for; 0 if unknown.
     """
 
     nodes: Sequence[Node]
@@ -56,6 +57,7 @@ class DesiredNodes:
     leftover: Sequence[LeftoverNode] = ()
     problems: Sequence[Problem] = field(default=())
     served: frozenset[str] = frozenset()
+    configured_brokers: int = 0
 
     @property
     def broker_ids(self) -> frozenset[int]:
@@ -64,11 +66,18 @@ class DesiredNodes:
         return frozenset(nodes | {node.id for node in self.leftover if node.broker})
 
     def count_brokers(self, spec: MessagingClusterSpec) -> int:
-        """The number of brokers that defaults follow: that in the spec, as far as the cluster has so many.
+        """The number of brokers that internal topics follow: that in the spec, as far as the cluster has so many.
 
         A leaving broker counts only in place of a new one that Sluice may not create yet.
         """
         return max(len(self.staying), min(count_spec_brokers(spec), len(self.broker_ids)))
+
+    def count_brokers_for_defaults(self, spec: MessagingClusterSpec) -> int:
+        """The number of brokers that the replication defaults follow.
+
+        A leaving broker never raises them. It keeps them from falling until it is gone, as its removal may be refused.
+        """
+        return max(self.count_brokers(spec), min(self.configured_brokers, len(self.broker_ids)))
 
     @property
     def staying(self) -> list[int]:

@@ -230,6 +230,20 @@ def static_defaults(brokers: int) -> dict[str, str]:
     }
 
 
+def read_broker_count(properties: str, config: Mapping[str, str]) -> int:
+    """The number of brokers, up to three, whose `static_defaults` a ``server.properties`` has.
+
+    The result is 0 if ``config``, the cluster's ``spec.config``, overrides every default that would tell.
+    """
+    lines = set(properties.splitlines())
+    for brokers in (3, 2, 1):
+        fewer = static_defaults(brokers - 1)
+        for key, value in static_defaults(brokers).items():
+            if value != fewer[key] and key not in config and f"{key}={value}" in lines:
+                return brokers
+    return 0
+
+
 def min_insync(brokers: int) -> int:
     """Default of ``min.insync.replicas``: one broker may be down without writes being refused."""
     return 2 if brokers >= 3 else 1

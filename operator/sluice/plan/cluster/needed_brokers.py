@@ -13,7 +13,7 @@ def find_needed_brokers(config: Mapping[str, str], brokers: int, topics: Iterabl
 
     Args:
         config: the cluster's ``spec.config``.
-        brokers: the number of brokers in the spec. A topic that needs more can't be created anyway.
+        brokers: the number of brokers that the defaults follow. A topic that needs more can't be created anyway.
         topics: names of Topic objects with their ``spec.replicas``.
     """
     defaults = static_defaults(brokers)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -18,6 +19,7 @@ from sluice.plan.cluster.broker_config import (
     endpoints,
     min_insync,
     order_alterations,
+    read_broker_count,
     server_properties,
     static_defaults,
 )
@@ -136,3 +138,10 @@ def test_no_key_or_value_can_smuggle_in_another_line(key: str, value: str) -> No
     # Keys that no Kafka configuration has aren't written at all: Java reads "super.users " as super.users.
     assert text.count("\n") == plain.count("\n") + 1
     assert "\r" not in text
+
+
+@pytest.mark.parametrize("config", [{}, {"default.replication.factor": "1"}, {"default.replication.factor": "3"}])
+@pytest.mark.parametrize("brokers", [1, 2, 3, 9])
+def test_a_nodes_file_tells_how_many_brokers_its_defaults_are_for(brokers, config):
+    properties = "".join(f"{key}={value}\n" for key, value in (static_defaults(brokers) | config).items())
+    assert read_broker_count(properties, config) == min(brokers, 3)

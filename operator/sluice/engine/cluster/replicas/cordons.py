@@ -135,7 +135,7 @@ class BrokerCordons:
             if isinstance(replicas := (body.get("spec") or {}).get("replicas"), int)
         ]
         spec = objects.cluster.spec
-        return find_needed_brokers(spec.config, observed.desired.count_brokers(spec), topics)
+        return find_needed_brokers(spec.config, observed.desired.count_brokers_for_defaults(spec), topics)
 
 
 async def _lift(result: CordonResult, broker: int, request: Awaitable[None]) -> None:
