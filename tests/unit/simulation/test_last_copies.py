@@ -1,5 +1,8 @@
 """Stories in which a stray folder is the last copy of its records."""
 
+import pytest
+
+from sluice.kafka.supervisors import SupervisorError
 from tests.simulation.history import story
 from tests.simulation.subjects.cluster import CLUSTER
 
@@ -22,6 +25,32 @@ def test_the_volume_of_a_removed_broker_is_kept_if_it_has_stray_folders():
         simulation.cluster.settle()
         assert simulation.cluster.list_brokers() == brokers[:-1]
         assert any("is kept, because it has stray folders" in notice.text for notice in simulation.notices)
+
+
+@pytest.mark.parametrize("is_blocked", [True, False], ids=["never answers", "answers until it is stopped"])
+def test_the_volume_of_a_removed_broker_is_deleted_only_if_its_supervisor_has_answered(is_blocked, monkeypatch):
+    with story("production", 8) as simulation:
+        cluster = simulation.cluster
+        process = cluster.nodes.processes[cluster.list_brokers()[-1]]
+        name = process.name.removesuffix("-0")
+        list_folders = cluster.image.list_stray_folders
+
+        async def list_unless_unreachable(host, settings):
+            if host == process.host:
+                stateful_set = simulation.kubernetes.peek("StatefulSet", CLUSTER.namespace, name)
+                if is_blocked or stateful_set["spec"]["replicas"] == 0:
+                    raise SupervisorError("no answer")
+            return await list_folders(host, settings)
+
+        monkeypatch.setattr(cluster.image, "list_stray_folders", list_unless_unreachable)
+        cluster.pass_time(400, jumps=(60,))
+        simulation.last_copies.delete_volumes_of_removed_brokers(then=0)
+        simulation.changes.scale(by=-1, then=0)
+        cluster.settle()
+        assert process.id not in cluster.list_brokers()
+        claim = simulation.kubernetes.peek("PersistentVolumeClaim", CLUSTER.namespace, f"data-{name}")
+        assert (claim is not None and "deletionTimestamp" not in claim["metadata"]) is is_blocked
+        assert any("couldn't check it for stray folders" in notice.text for notice in simulation.notices) is is_blocked
 
 
 def test_a_broker_that_returns_after_hours_loses_its_folders_also_those_of_a_deleted_topic():

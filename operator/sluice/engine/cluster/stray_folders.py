@@ -114,6 +114,8 @@ class StrayFolderCleaner:
             return StrayFoldersView()
         now, brokers = self._context.clock(), observed.desired.broker_ids
         serving = {broker.id for broker in kafka.brokers if not broker.fenced} & brokers
+        # A broker that is shutting down for its removal wouldn't answer, and a failed check would keep its volume.
+        serving -= observed.view.stopped
         members = {member.node.id: member for member in observed.view.members if member.node.broker}
         # A broker that waits for room on its disk doesn't serve, but its supervisor answers.
         reachable = serving | {broker for broker, member in members.items() if member.node.disk_fails}

@@ -117,7 +117,8 @@ async def _find_lost_volume(objects: ClusterObjects, view: NodesView, node: Node
         return None
     state = next(member.node for member in view.members if member.node.id == node.id)
     place = await _has_fitting_machine(objects.kube, objects.cluster, node)
-    return StrandedNode(state, objects.cluster.name, node.namespace, node.volume_claim, where, place)
+    strays = sum(entry.folders or 0 for entry in objects.cluster.status.stray_folders if entry.broker == node.id)
+    return StrandedNode(state, objects.cluster.name, node.namespace, node.volume_claim, where, place, strays)
 
 
 async def _has_fitting_machine(kube: Kube, cluster: Cluster, node: Node) -> bool:

@@ -438,17 +438,18 @@ class BrokerRemover:
         if claim is None:
             return "it had no volume"
         held = all_held_topics(self._context.index).within(cluster.key)
-        has_strays = any(entry.broker == broker and entry.folders for entry in cluster.status.stray_folders)
-        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and not has_strays:
+        strays = next((entry for entry in cluster.status.stray_folders if entry.broker == broker), None)
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and strays is None:
             await self._objects.delete(claim)
             return f"its volume {name} was deleted"
         if labels.RETIRED_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
             since = conditions.format_time(self._context.clock())
             await self._objects.patch(claim, {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: since}}})
-        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held:
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and strays is not None:
+            cause = "it has" if strays.folders else "Sluice couldn't check it for"
             return (
-                f"its volume {name} is kept, because it has stray folders, which may be the only copy of their "
-                "records. Delete the volume when you no longer need them"
+                f"its volume {name} is kept, because {cause} stray folders, which may be the only copy of their "
+                "records. Delete the volume when you no longer need it"
             )
         if cluster.spec.deletion_policy is DeletionPolicy.DELETE:
             return (

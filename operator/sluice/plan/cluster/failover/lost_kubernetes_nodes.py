@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from sluice.api.failover import LostVolume
 from sluice.plan.cluster.restart_gate import KafkaState, NodeState, PartitionState
-from sluice.plan.text import join_some
+from sluice.plan.text import format_count, join_some
 
 Body = Mapping[str, Any]
 Label = tuple[str, str]
@@ -116,6 +116,7 @@ class StrandedNode:
         claim: name of its PersistentVolumeClaim.
         where: the lost machines and the cause, for messages.
         place: whether another machine fits the node's rack and node selector.
+        stray_folders: the number of stray folders that the volume had at its last check.
     """
 
     node: NodeState
@@ -124,6 +125,7 @@ class StrandedNode:
     claim: str
     where: str
     place: bool
+    stray_folders: int = 0
 
 
 @dataclass(frozen=True)
@@ -157,6 +159,11 @@ def plan_lost_volume(
         kafka: Kafka's state; None if it can't be asked, or its first quorum isn't complete.
     """
     name, location = lost.node.name, (f"volume {lost.claim} is on Kubernetes node {lost.where}")
+    if lost.stray_folders:
+        location += (
+            f". It has {format_count(lost.stray_folders, 'stray folder')} (see status.strayFolders), whose records may "
+            "have no other copy, and are lost if the volume is replaced"
+        )
     kubectl = f"kubectl -n {lost.namespace}"
     if policy is LostVolume.RETAIN:
         patch = f"""patch messagingcluster.sluice.dev {lost.cluster} --type=merge -p '{_REPLACE}'"""

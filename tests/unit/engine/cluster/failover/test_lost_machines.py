@@ -74,9 +74,15 @@ def make_pod(world: World, number: int, on: str | None, **meta: str) -> Body:
 
 
 async def recover(
-    world: World, pods: dict[int, Body], policy: str = "Replace", *, is_removed: bool = False, **pool: str
+    world: World,
+    pods: dict[int, Body],
+    policy: str = "Replace",
+    *,
+    is_removed: bool = False,
+    status: Any = None,
+    **pool: str,
 ) -> list[Problem]:
-    cluster = make_cluster(nodePools=[POOL | {"replicas": 3, **pool}], failover={"lostVolume": policy})
+    cluster = make_cluster(nodePools=[POOL | {"replicas": 3, **pool}], failover={"lostVolume": policy}, status=status)
     nodes = [Node("demo", "ns", cluster.spec.node_pools[0], number) for number in range(3)]
     objects = ClusterObjects(world.context.kube, cluster)
     for number in range(3):
@@ -157,6 +163,18 @@ async def test_a_volume_is_kept_with_a_word_on_how_to_have_it_replaced(world: Wo
     assert (problem.reason, problem.waiting) == (Reason.MACHINE_LOST, False)
     assert "lostVolume" in problem.message
     assert list_deleted(world) == []
+
+
+@pytest.mark.parametrize("policy", ["Retain", "Replace"])
+async def test_the_stray_folders_of_a_lost_volume_are_mentioned(
+    world: World, pods: dict[int, Body], policy: str
+) -> None:
+    world.kafka.stop_broker(2)
+    world.kubernetes.delete("Node", "", "2")
+    pods[2] = make_pod(world, 2, None)
+    entries = [{"broker": 1, "folders": 5, "message": "kept"}, {"broker": 2, "folders": 3, "message": "kept"}]
+    (problem,) = await recover(world, pods, policy, status={"strayFolders": entries})
+    assert "It has 3 stray folders" in problem.message
 
 
 async def test_of_two_lost_volumes_one_is_given_up_and_the_other_waits(world: World, pods: dict[int, Body]) -> None:
