@@ -23,6 +23,8 @@ _TOPICS_AT_ONCE: Final = 200
 """Topics that are described together, which limits the memory for a broker that returns with thousands."""
 _ROUNDS: Final = 8
 """The rounds of Fetch requests in one check. Each asks for about `ANSWER_BYTES` from all leaders together."""
+_BEFORE_COMPARISON: Final = (StrayVerdict.COMPARING, StrayVerdict.NOT_IN_SYNC, StrayVerdict.UNKNOWN)
+"""The verdicts that only wait for a comparison, so that the result of an earlier one replaces them."""
 
 
 class _Comparison(NamedTuple):
@@ -38,16 +40,14 @@ async def judge_stray_folders(
 
     Folders remain `StrayVerdict.COMPARING` only if this check has decided on others, so that a series of checks ends.
     """
-    verdicts: dict[StrayFolder, StrayVerdict] = {}
-    for folder in folders:
-        if held.cover(folder):
-            verdicts[folder] = StrayVerdict.HELD
-        elif folder in not_continued:
-            verdicts[folder] = StrayVerdict.NOT_CONTINUED
+    verdicts = {folder: StrayVerdict.HELD for folder in folders if held.cover(folder)}
     rounds = 0
     has_decided = False
     async for group, topics in _describe_topics(admin, [folder for folder in folders if folder not in verdicts]):
-        verdicts |= {folder: judge_stray_folder(folder, topics, held) for folder in group}
+        for folder in group:
+            verdicts[folder] = judge_stray_folder(folder, topics, held)
+            if folder in not_continued and verdicts[folder] in _BEFORE_COMPARISON:
+                verdicts[folder] = StrayVerdict.NOT_CONTINUED
         while rounds < _ROUNDS and (comparisons := _choose_round(group, verdicts, topics)):
             rounds += 1
             compared = await _compare(admin, comparisons, topics)

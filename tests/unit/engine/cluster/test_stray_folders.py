@@ -206,9 +206,23 @@ async def test_a_kept_folder_is_compared_once_is_checked_ever_more_rarely_and_ke
     for _ in range(120):
         world.now += MINUTE / 2
         await reconcile(world)
-    assert set(world.asked) == {"DescribeCluster", "DescribeAcls"}
+    assert set(world.asked) == {"DescribeCluster", "DescribeAcls", "Metadata"}
     assert world.disks.lists <= 3 * 12 + 3, "each broker every five minutes, and a little more often at first"
     assert len(world.disks.folders) == 2
+
+
+async def test_a_kept_folder_is_judged_again_when_its_topic_is_gone(world):
+    start_log_again(world, "orders", 0)
+    await reconcile(world)
+    del world.kafka.topics["orders"]
+    world.now += MINUTE
+    [entry] = (await reconcile(world)).entries
+    assert "Kafka has no record that the topic was deleted" in entry.message
+    [folder] = world.disks.folders
+    world.disks.folders = [replace(folder, evidence=replace(folder.evidence, topic_deleted=True))]
+    world.now += MINUTE
+    await reconcile(world)
+    assert world.disks.folders == []
 
 
 async def test_many_large_batches_are_compared_in_several_checks_and_kept_folders_do_not_delay_the_others(world):
