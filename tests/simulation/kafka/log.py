@@ -93,14 +93,18 @@ class Partition:
         return max(0, self.size - self.behind.get(node, 0))
 
     def find_log_end(self, node):
-        """The end of a broker's own log: before the batches that it lacks."""
+        """The end of a broker's own log. It lacks as many offsets as its missing batches have.
+
+        Played traffic adds offsets without batches, which a follower copies as fast as they arrive.
+        """
         if self.moving and node in self.moving[0]:
             return self.start
         end, missing = self.end, self.behind.get(node, 0)
         for batch in reversed(self.batches):
             if missing <= 0:
                 break
-            end, missing = batch.base, missing - batch.size
+            end -= batch.last - batch.base + 1
+            missing -= batch.size
         return end
 
     def records(self, committed=True):

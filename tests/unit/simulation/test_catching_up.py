@@ -34,6 +34,14 @@ def test_a_broker_whose_lag_falls_for_hours_does_not_roll_an_upgrade_back_even_i
         assert read_phase(simulation) == "Complete"
 
 
+def test_a_broker_whose_lag_falls_while_producers_write_does_not_roll_an_upgrade_back():
+    with story("production", THREE_COMBINED_NODES) as simulation:
+        simulation.catching_up.upgrade_busy_broker(node=1, time="3h")
+        simulation.busy_moves.start_producers()
+        simulation.cluster.pass_time(1500, jumps=(120,))
+        assert read_phase(simulation) == "Progressing"
+
+
 def test_a_broker_whose_lag_stops_falling_rolls_the_upgrade_back():
     with Simulation(THEMES["production"], THREE_COMBINED_NODES) as simulation:
         simulation.catching_up.upgrade_busy_broker(node=1, time="3h")
