@@ -259,7 +259,9 @@ def plan_moves(
         left += max(len(shares), missing) if shares else 0
         if not (shares or repairs.cramped or repairs.unspread or any(partition.moving for partition in partitions)):
             filled = brokers.new & brokers.serving
-    return ReplicaMoves(begin, left, stuck, cramped, loads.room.lacking, filled, frozenset(restored), repairs.unspread)
+    # A partition may wait for several brokers, of which only some are short of room.
+    short = {broker: size for broker, size in loads.room.lacking.items() if size > 0}
+    return ReplicaMoves(begin, left, stuck, cramped, short, filled, frozenset(restored), repairs.unspread)
 
 
 def play_filling(

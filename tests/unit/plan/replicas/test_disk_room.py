@@ -217,3 +217,14 @@ def test_a_pool_is_replaced_if_its_partitions_fit_together_or_one_by_one(gib: in
     placed = {TopicPartition("orders", n): (4, 5) for n in range(40)}
     known = measure_disks(folders(placed, dict.fromkeys(placed, gib * GIB), 6), {}, 85)
     assert (plan_reassignment(seen(placed, known, 4, 6), RATE).problem is not None) == is_refused
+
+
+def test_only_brokers_that_lack_room_are_reported_when_a_partition_waits_for_several_brokers():
+    name = TopicPartition("orders", 0)
+    racks = {0: "a", 1: "b", 2: "b", 3: "a"}
+    disks = DiskSizes({2: 500, 3: 40}, {2: 1000, 3: 1000}, {name: 100})
+    new_pool = frozenset({2, 3})
+    brokers = PlacementBrokers(new_pool, new_pool, racks, disks=disks)
+    moves = plan_moves([PlacedPartition(name, (0, 1))], brokers, 1)
+    assert moves.cramped == [name]
+    assert moves.short == {3: 60}
