@@ -21,7 +21,7 @@ from sluice.kafka.wire.fetch_loop import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
 from sluice.observability.tracing import note_change
 from sluice.plan.internal_topic_settings import IN_SYNC, UNCLEAN, count_in_sync, describe_risk, explain_refusal
-from sluice.plan.kafka_types import AclBinding, Broker, NewTopic, TopicDescription, TopicPartition
+from sluice.plan.kafka_types import AclBinding, Broker, ClusterDescription, NewTopic, TopicDescription, TopicPartition
 from sluice.plan.replicas.replication_factor import place_replicas
 from sluice.plan.required_kafka_requests import OWN_TOPICS
 
@@ -136,14 +136,17 @@ class InternalTopic:
         """
         if (kept := await self.describe()) is not None:
             return describe_risk(kept.topic, kept.config)
-        if (problem := await self._ask_to_create(await self._count_replicas(), (), validate_only=True)) is not None:
+        copies = self._count_replicas(await self._admin.describe_cluster())
+        if (problem := await self._ask_to_create(copies, (), validate_only=True)) is not None:
             raise self._explain(problem)
         return None
 
     async def _create(self) -> None:
         """Create the topic, with those of the optional settings that Kafka accepts: managed services protect some."""
-        copies = await self._count_replicas()
-        optional = [*self._optional, *_PRECAUTIONS, (IN_SYNC, str(count_in_sync(copies)))]
+        cluster = await self._admin.describe_cluster()
+        copies = self._count_replicas(cluster)
+        in_sync = min(count_in_sync(copies), len(cluster.active_brokers))
+        optional = [*self._optional, *_PRECAUTIONS, (IN_SYNC, str(in_sync))]
         problem = await self._ask_to_create(copies, optional)
         if problem is not None and problem.code in SETTING_REFUSED:
             accepted = [setting for setting in optional if await self._accepts(copies, setting)]
@@ -158,8 +161,10 @@ class InternalTopic:
             raise self._explain(problem)
         return problem is None
 
-    async def _count_replicas(self) -> int:
-        return min(self._most_replicas, len((await self._admin.describe_cluster()).active_brokers))
+    def _count_replicas(self, cluster: ClusterDescription) -> int:
+        """Brokers of Sluice's own cluster count while they are down, so that they copy the topic when they return."""
+        brokers = cluster.active_brokers if self._admin.spec_brokers is None else cluster.brokers
+        return min(self._most_replicas, len(brokers))
 
     @property
     def _most_replicas(self) -> int:

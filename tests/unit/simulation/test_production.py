@@ -67,3 +67,18 @@ def test_new_topics_and_partitions_wait_until_a_broker_that_has_dropped_the_defa
         assert [len(kafka.topics[topic.name].partitions) for topic in (new, grown)] == [12, 24]
         assert simulation.is_ready(new)
         assert simulation.is_ready(grown)
+
+
+def test_an_audit_log_that_is_created_while_two_brokers_are_down_gets_three_replicas():
+    with story("production", 3) as simulation:
+        for node in (100, 102):
+            simulation.outages.lose_machine(node=node, time="20m")
+        simulation.drains.drain_broker(node=101)
+        simulation.cluster.wait(time="3m")
+        audit = simulation.kafka.find_partition("sluice-replay-audit", 0)
+        assert sorted(audit.replicas) == [100, 101, 102]
+        assert audit.records()
+        simulation.drains.undrain_broker(which=0)
+        simulation.cluster.settle()
+        simulation.cluster.wait(time="3m")
+        assert audit.min_isr == 2

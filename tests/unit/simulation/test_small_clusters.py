@@ -48,6 +48,25 @@ def test_a_refused_scale_down_lowers_no_defaults_and_restarts_no_node():
         assert int(simulation.kafka.default_config["min.insync.replicas"]) == 2
 
 
+def test_internal_topics_keep_their_replicas_while_a_removal_is_refused_for_lack_of_room():
+    with story("small", 1) as simulation:
+        simulation.small.scale(brokers=3)
+        cluster = simulation.cluster
+        orders = simulation.kafka.topics["orders"].partitions
+        for partition in orders:
+            partition.extra_bytes = 30 * 2**30
+        cluster.layout.brokers.replicas = 0
+        assert cluster.apply()
+        cluster.pass_time(300, jumps=(60,))
+        assert "would fill disks" in simulation.get_condition(CLUSTER)["message"]
+        assert len(simulation.kafka.find_partition("__consumer_offsets", 0).replicas) == 3
+
+        for partition in orders:
+            partition.extra_bytes = 2**30
+        cluster.settle()
+        assert cluster.list_brokers() == [0]
+
+
 def test_a_broker_leaves_although_an_earlier_release_has_raised_the_defaults_for_it(monkeypatch):
     with story("small", 1) as simulation:
         simulation.small.scale(brokers=2)

@@ -100,6 +100,11 @@ class ReassignmentStep:
         """New orders of partitions' present replicas. They copy nothing, and can be sent together with ``begin``."""
         return self.moves.reorder
 
+    @property
+    def awaits_internal_topics(self) -> bool:
+        """Whether only the replication factor of internal topics keeps brokers from being removed."""
+        return self.problem is not None and self.problem.waiting
+
 
 def plan_reassignment(state: ObservedReplicas, rate: int, options: RebalanceOptions | None = None) -> ReassignmentStep:
     """Plan the next reassignments and their throttles. ``rate``: the throttle for each broker, in bytes a second.
@@ -186,12 +191,15 @@ def check_removals(
 ) -> tuple[PlacementBrokers, Problem | None]:
     """The brokers to plan for, and the reason if the leaving ones can't be removed. These then count as staying."""
     brokers, names = state.brokers, list(state.leaving.values())
-    if names and (
-        problem := find_removal_problem(partitions, len(brokers.staying), names)
-        or _refuse_if_too_full(state, partitions)
-    ):
-        return replace(brokers, staying=brokers.staying | state.leaving.keys()), problem
-    return brokers, None
+    if not names:
+        return brokers, None
+    problem = find_removal_problem(partitions, len(brokers.staying), names)
+    # Internal topics must not lose replicas for a removal that is then refused.
+    if problem is None or problem.waiting:
+        problem = _refuse_if_too_full(state, partitions) or problem
+    if problem is None:
+        return brokers, None
+    return replace(brokers, staying=brokers.staying | state.leaving.keys()), problem
 
 
 def _refuse_if_too_full(state: ObservedReplicas, partitions: Sequence[PlacedPartition]) -> Problem | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Container, Mapping
 from typing import Final
 
 from sluice.api.objects import Cluster, Key
@@ -49,17 +49,22 @@ class InternalTopics:
         self._complete: dict[Key, tuple[str, Mapping[str, ReplicaCounts]]] = context.index.make_cluster_cache()
         """UID of each cluster, and the copies that were found there."""
 
-    async def advance(self, cluster: Cluster, brokers: int) -> list[str]:
+    async def advance(self, cluster: Cluster, brokers: int, existing: Container[str]) -> list[str]:
         """Add replicas to internal topics that have too few; return the reasons why some can't get more now.
 
-        Once the replicas are in sync, min ISR is raised too. ``brokers``: the number that the spec asks for.
+        Once the replicas are in sync, min ISR is raised too.
+
+        Args:
+            brokers: the number that the spec asks for.
+            existing: the names of the cluster's topics. One that is created later has to be checked too.
 
         Raises:
             KafkaError: Kafka doesn't answer, or refuses.
             ClusterNotReadyError: the cluster has no addresses or credentials yet.
         """
-        wanted = wanted_copies(cluster.spec.config, brokers, _OWN_TOPICS)
-        if self._complete.get(cluster.key) == (cluster.uid, wanted):
+        copies = wanted_copies(cluster.spec.config, brokers, _OWN_TOPICS)
+        wanted = {name: counts for name, counts in copies.items() if name in existing}
+        if not wanted or self._complete.get(cluster.key) == (cluster.uid, wanted):
             return []
         admin = await self._context.clusters.admin_of(cluster.key)
         topics = (await admin.each_topic(sorted(wanted))).all()

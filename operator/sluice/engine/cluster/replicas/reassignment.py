@@ -120,12 +120,10 @@ class ReplicaMover:
     ) -> ReplicaProgress:
         """Take one step for Kafka's internal topics, and one for replicas that belong on other brokers."""
         short: list[str] = []
-        if kafka.answers and decided.may_move(kafka.gone):
+        if kafka.snapshot is not None and kafka.answers and decided.may_move(kafka.gone):
             try:
                 brokers = observed.desired.count_brokers(cluster.spec)
-                if kafka.snapshot is not None and observed.desired.leaving:
-                    await self._internal_topics.shrink(cluster, kafka.snapshot, brokers, observed.desired.leaving)
-                short = await self._internal_topics.advance(cluster, brokers)
+                short = await self._internal_topics.advance(cluster, brokers, await kafka.snapshot.topics())
             except (KafkaError, ClusterNotReadyError) as error:
                 short = [error.message]
         replicas = await self._move(cluster, objects, observed, kafka, decided)
@@ -169,6 +167,9 @@ class ReplicaMover:
                     objects, observed, kafka, admin, drains.accepted.union(leaving), targets
                 )
                 rejected = await self._carry_out(cluster, objects, admin, step)
+            if step.awaits_internal_topics and placed.calm:
+                brokers = observed.desired.count_brokers(cluster.spec)
+                await self._internal_topics.shrink(cluster, kafka.snapshot, brokers, observed.desired.leaving)
             if postponed := [name for name in step.postponed if name not in rejected]:
                 self._context.events.publish(cluster, "Warning", Reason.REASSIGNING, describe_postponed(postponed))
             await self._rebalances.elect(admin, turn, placed, step, has_cold_broker=bool(decided.cold))

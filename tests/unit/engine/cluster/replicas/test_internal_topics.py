@@ -38,7 +38,7 @@ def copies(world: World, name: str) -> set[int]:
 async def until_complete(world: World, topics: InternalTopics, brokers: int = 3) -> None:
     cluster: Any = world.context.index.resource(CLUSTER)
     for _ in range(5):
-        assert await topics.advance(cluster, brokers) == []
+        assert await topics.advance(cluster, brokers, world.kafka.topics) == []
         world.kafka.finish_reassignments()
 
 
@@ -54,10 +54,19 @@ async def test_positions_transactions_and_the_ledger_get_as_many_copies_as_a_new
     assert world.asked["Metadata"] == asked, "what is complete isn't looked at again"
 
 
+async def test_a_topic_that_is_created_later_with_too_few_replicas_gets_more(world: World) -> None:
+    topics = InternalTopics(world.context)
+    await until_complete(world, topics)
+    world.kafka.create_topic("sluice-replay-audit", 1, {"min.insync.replicas": "1"}, replicas=1)
+    await until_complete(world, topics)
+    assert copies(world, "sluice-replay-audit") == {3}
+    assert world.kafka.topics["sluice-replay-audit"].config["min.insync.replicas"] == "2"
+
+
 async def test_an_operator_that_died_leaves_nothing_undone(world: World) -> None:
     cluster: Any = world.context.index.resource(CLUSTER)
     for _ in range(5):
-        await InternalTopics(world.context).advance(cluster, 3)
+        await InternalTopics(world.context).advance(cluster, 3, world.kafka.topics)
         world.kafka.finish_reassignments()
     assert all(copies(world, name) == {3} for name in world.kafka.topics)
 
