@@ -160,3 +160,21 @@ def test_the_other_nodes_get_new_certificates_while_one_nodes_object_is_refused(
         allow()
         simulation.cluster.settle()
         assert list_restarted(simulation, before) == set(before)
+
+
+def test_a_broker_is_drained_while_the_record_of_a_lost_brokers_replicas_is_refused():
+    with story("production", SEED) as simulation:
+        simulation.changes.scale(by=3)
+        simulation.cluster.settle()
+        kafka = simulation.kafka
+        lost = [partition.place for partition in kafka.list_partitions(100)]
+        allow = refuse(simulation, "ConfigMap", "demo-replaced-100")
+        simulation.outages.lose_machine(node=100, time="9h")
+        simulation.cluster.wait(time="2h")
+        simulation.drains.drain_broker(node=101)
+        simulation.cluster.wait(time="2h")
+        assert not kafka.list_partitions(101)
+        assert [partition.place for partition in kafka.list_partitions(100)] == lost
+        assert "demo-replaced-100" in read_message(simulation)
+        allow()
+        assert simulation.cluster.pass_time(3 * 3600, until=lambda: not kafka.list_partitions(100), jumps=(400,))

@@ -143,6 +143,8 @@ class Refusals(Subject):
         if self.obstacle is not None:
             transfers = {node["id"]: node.get("transfer") for node in self.simulation.get_status(CLUSTER)["nodes"]}
             for node in self._cluster.nodes.without_machine & transfers.keys():
+                if self.affects("ConfigMap", f"{CLUSTER.name}-replaced-{node}"):
+                    continue  # without this record, the broker would never get its replicas back
                 if self._has_spare_broker(node) and not kafka.is_serving(node) and transfers[node] is None:
                     faults[node] = f"nothing takes over the replicas of broker {node}, because of {self.obstacle}"
         self._unreplaced.report("one object's problem doesn't stop the replacement of a lost broker", faults)

@@ -161,12 +161,16 @@ class ReplicaMover:
                 placed = replace(placed, traffic=traffic)
                 # (This takes a second, with tens of thousands of partitions.)
                 step = await asyncio.to_thread(plan_reassignment, turn.restrict(placed), rate, turn.options)
+                while unrecorded := await _write_records(objects, step.records):
+                    # Without its record, a broker wouldn't get its replicas back. All other moves continue.
+                    placed = replace(placed, brokers=replace(placed.brokers, gone=placed.brokers.gone - unrecorded))
+                    step = await asyncio.to_thread(plan_reassignment, turn.restrict(placed), rate, turn.options)
                 leaving = placed.leaving.keys() & observed.desired.broker_ids if step.problem is None else set()
                 targets = {broker for replicas in step.begin.values() for broker in replicas}
                 cordons = await self._cordons.sync(
                     objects, observed, kafka, admin, drains.accepted.union(leaving), targets
                 )
-                rejected = await self._carry_out(cluster, objects, admin, step)
+                rejected = await self._carry_out(cluster, admin, step)
             if step.awaits_internal_topics and placed.calm:
                 brokers = observed.desired.count_brokers(cluster.spec)
                 await self._internal_topics.shrink(cluster, kafka.snapshot, brokers, observed.desired.leaving)
@@ -175,7 +179,8 @@ class ReplicaMover:
             await self._rebalances.elect(admin, turn, placed, step, has_cold_broker=bool(decided.cold))
             for broker in step.forget:
                 if (body := objects.get("ConfigMap", names.placements(cluster.name, broker))) is not None:
-                    await objects.discard(body)
+                    with objects.attempt():
+                        await objects.discard(body)
             replicas = turn.add_wait(_remaining_transfers(step, observed.transfers, placed))
             replicas = explain_closed_brokers(replicas, step, placed, kafka, drains, {} if cordons.lifted else rejected)
             replicas = add_drains(replicas, observed, drains, cordons, list_givers(placed, step.begin, rejected))
@@ -276,19 +281,13 @@ class ReplicaMover:
         )
 
     async def _carry_out(
-        self, cluster: Cluster, objects: ClusterObjects, admin: KafkaAdmin, step: ReassignmentStep
+        self, cluster: Cluster, admin: KafkaAdmin, step: ReassignmentStep
     ) -> dict[TopicPartition, KafkaError]:
-        """Apply a step's actions in order, and return the errors of the moves that Kafka has rejected.
+        """Apply a step's actions in Kafka in order, and return the errors of the moves that Kafka has rejected.
 
         If the operator dies in between, the next plan has the rest.
         """
         refused: dict[TopicPartition, KafkaError] = {}
-        for broker, record in step.records.items():
-            await objects.ensure(
-                lost_broker_replica_records.placements_record(
-                    cluster.name, cluster.namespace, broker, _by_topic(record), cluster.owner_reference()
-                )
-            )
         if step.rates:
             await admin.alter_broker_configs(step.rates)
         if step.lists:
@@ -342,6 +341,21 @@ def read_placements(objects: ClusterObjects) -> dict[int, Placements]:
         for body in objects.all("ConfigMap")
         if (broker := lost_broker_replica_records.recorded_broker(body)) is not None
     }
+
+
+async def _write_records(objects: ClusterObjects, records: Mapping[int, Placements]) -> set[int]:
+    """Store the placements of brokers that are about to be replaced. Return the brokers whose record was refused."""
+    cluster = objects.cluster
+    unrecorded = set()
+    for broker, record in records.items():
+        body = lost_broker_replica_records.placements_record(
+            cluster.name, cluster.namespace, broker, _by_topic(record), cluster.owner_reference()
+        )
+        with objects.attempt() as writing:
+            await objects.ensure(body)
+        if writing.failed:
+            unrecorded.add(broker)
+    return unrecorded
 
 
 def _by_topic(record: Placements) -> Mapping[str, Mapping[int, tuple[int, ...]]]:
