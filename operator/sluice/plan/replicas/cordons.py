@@ -90,7 +90,7 @@ def explain_open_brokers(brokers: CordonCandidates, cordons: ObservedCordons, ne
     reasons |= dict.fromkeys(brokers.draining & cordons.foreign, SET_BY_OTHERS)
     candidates, open_ = sorted(brokers.draining & usable), set(brokers.others & usable)
     remain = f"only {format_count(len(open_), 'other broker', 'are')} available"
-    if brokers.racks.keys() >= brokers.draining | brokers.others:
+    if brokers.racks.keys() >= open_.union(candidates):
         for broker in candidates:
             racks = {brokers.racks[id_] for id_ in open_}
             if brokers.racks[broker] not in racks and len(racks) < min(needed.number, len(brokers.spec_racks)):

@@ -51,6 +51,10 @@ def test_the_only_running_broker_of_a_rack_stays_open_unless_the_spec_gives_the_
     assert explain("ababcc", {4, 5}, spec_racks="ab") == {}
 
 
+def test_the_only_running_broker_of_a_rack_stays_open_while_the_rack_of_a_removed_broker_is_unknown() -> None:
+    assert list(explain("abbc-", {0, 4}, down={4})) == [4, 0]
+
+
 def test_a_cordon_is_lifted_for_a_move_that_keeps_a_replica_on_the_broker() -> None:
     assert list(explain("-----", {3, 4}, keeping={0, 1, 4})) == [4]
 
