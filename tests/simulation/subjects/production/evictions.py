@@ -119,7 +119,7 @@ class Evictions(Subject):
         self._pinned_in = {node: self._pinned_in.get(node, cluster.finished) for node in pinned}
         for node in (node for node, number in self._pinned_in.items() if cluster.finished > number):
             name = self._nodes.processes[node].name
-            if may_evict(self._server, CLUSTER.namespace, name):
+            if may_evict(self._server, CLUSTER.namespace, name) and self.simulation.outages.controls_budget():
                 check = "a node that wouldn't come back with its data isn't evicted"
                 cluster.report(check, f"{name} may be evicted, but {pinned[node]}")
             elif self.simulation.is_ready(CLUSTER):
@@ -142,6 +142,8 @@ class Evictions(Subject):
         """Whether the budget protects a hung broker, though its data is safe and the quorum can spare its vote."""
         kafka = self.simulation.kafka
         if process.state is not State.HUNG or process.is_stopping or process.id in self._deleted_claims:
+            return False
+        if not self.simulation.outages.controls_budget():
             return False
         others = [one.id for one in self._nodes.processes.values() if one is not process]
         is_alone = all(map(self._cluster.is_serving, others)) and len(kafka.list_running_voters()) == len(kafka.voters)

@@ -68,6 +68,8 @@ class Outages(Subject):
         self._blocked_since = None
         self.list_pinned = list
         """Lists the nodes that wouldn't come back from an eviction with their data."""
+        self.controls_budget = lambda: True
+        """Returns false while Kubernetes keeps Sluice from deciding which evictions are granted."""
 
     def prepare(self):
         cluster = self._cluster
@@ -256,6 +258,9 @@ class Outages(Subject):
         cluster, kafka = self._cluster, self.simulation.kafka
         if process.state is State.OFF or not (self.is_evicting or processes.CURRENT.get()):
             return
+        if self.is_evicting and not self.controls_budget():
+            self.note_failure(process.id)
+            return
         who = f"an eviction of {process.name}" if self.is_evicting else f"Sluice's stop of {process.name}"
         unforeseen = self._list_unforeseen()
         if self.is_evicting and process.state is State.RECOVERING and process.id not in unforeseen:
@@ -288,7 +293,7 @@ class Outages(Subject):
         is_requested = self.simulation.get_status(CLUSTER).get("restart", {}).get("state") == "Waiting"
         waiting = {one.id for one in self._list_awaiting_eviction()}.difference(self.list_pinned())
         is_healthy = self._is_in_sync() and all(map(self._cluster.is_serving, self._nodes.processes))
-        if is_restart and not is_requested and waiting and is_healthy:
+        if is_restart and not is_requested and waiting and is_healthy and self.controls_budget():
             self._drain.passed_over.append(process.name)
 
     def _is_in_sync(self):
@@ -338,7 +343,8 @@ class Outages(Subject):
             one.state in (State.STARTING, State.RECOVERING) or (one.is_stopping and one.state is not State.OFF)
             for one in self._nodes.processes.values()
         )
-        if not self._is_in_sync() or is_starting or not (blocked := self._list_unevictable()):
+        is_excused = is_starting or not self._is_in_sync() or not self.controls_budget()
+        if is_excused or not (blocked := self._list_unevictable()):
             self._blocked_since = None
         elif self._blocked_since is None:
             self._blocked_since = now, cluster.finished

@@ -6,6 +6,8 @@ from tests.simulation.kubernetes.errors import ApiError
 from tests.simulation.subject import Subject, action, to_seconds
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.production.lasting import LastingFaults
+from tests.simulation.subjects.production.nodes import read_node_id
+from tests.simulation.subjects.production.removed_ids import list_wanted_ids
 from tests.simulation.subjects.production.volume_driver import CLAIM
 
 BUDGET = "PodDisruptionBudget"
@@ -40,6 +42,8 @@ class Refusals(Subject):
         self._was_refused = False
         """Whether a request was refused in the current reconciliation."""
         self._timer = None
+        self._budget_freed_in = -1
+        """The number of the latest reconciliation that had begun when Kubernetes let go of the budget."""
         self._unreported = LastingFaults(self._cluster, 120)
         self._unreplaced = LastingFaults(self._cluster, _REPLACED_AFTER)
 
@@ -51,6 +55,7 @@ class Refusals(Subject):
             self._refuse(request)
 
         self._server.before_write = before_write
+        self.simulation.outages.controls_budget = self._controls_budget
         self._cluster.after_reconciliation += [self._check_report, self._check_replacement]
 
     def affects(self, kind, name=None):
@@ -84,6 +89,12 @@ class Refusals(Subject):
             self._timer.cancel()
             self._lift()
 
+    def _controls_budget(self):
+        """Whether Sluice can write its budget. A held one can be written, but vanishes with its finalizer."""
+        if self._is_refused and self.affects(BUDGET):
+            return False
+        return self._cluster.finished > self._budget_freed_in
+
     def _change(self, change):
         changes = self.simulation.changes
         if change == "add a broker":
@@ -115,6 +126,8 @@ class Refusals(Subject):
             raise ApiError(403, "Forbidden", message)
 
     def _lift(self):
+        if self.affects(BUDGET):
+            self._budget_freed_in = self._cluster.begun
         if self.obstacle is not None and not self._is_refused and self._server.peek(*self.obstacle):
             self._server.merge(*self.obstacle, {"metadata": {"finalizers": None}})
             if "deletionTimestamp" in (self._server.peek(*self.obstacle) or {}).get("metadata", ()):
@@ -142,12 +155,23 @@ class Refusals(Subject):
         faults = {}
         if self.obstacle is not None:
             transfers = {node["id"]: node.get("transfer") for node in self.simulation.get_status(CLUSTER)["nodes"]}
-            for node in self._cluster.nodes.without_machine & transfers.keys():
+            for node in self._cluster.nodes.without_machine & transfers.keys() & self._list_wanted_nodes():
                 if self.affects("ConfigMap", f"{CLUSTER.name}-replaced-{node}"):
                     continue  # without this record, the broker would never get its replicas back
                 if self._has_spare_broker(node) and not kafka.is_serving(node) and transfers[node] is None:
                     faults[node] = f"nothing takes over the replicas of broker {node}, because of {self.obstacle}"
         self._unreplaced.report("one object's problem doesn't stop the replacement of a lost broker", faults)
+
+    def _list_wanted_nodes(self):
+        """A broker that has left the spec is drained instead of replaced, unless its removal is refused."""
+        pools = {pool["name"]: pool for pool in self.simulation.get(CLUSTER)["spec"]["nodePools"]}
+        wanted = set()
+        for body in self._server.peek_all("StatefulSet", CLUSTER.namespace):
+            node = read_node_id(body)
+            pool = pools.get(body["metadata"]["labels"]["sluice.dev/pool"])
+            if pool is not None and node in list_wanted_ids(pool, [node]):
+                wanted.add(node)
+        return wanted
 
     def _has_spare_broker(self, node):
         kafka = self.simulation.kafka
