@@ -187,7 +187,8 @@ class BrokerDrains(Subject):
     def _have_drains_ended(self):
         nodes = self._read_nodes().values()
         is_moving = any(one.get("transfer") and self._read_state(one["id"]) != "Drained" for one in nodes)
-        return self.simulation.is_ready(CLUSTER) and not is_moving
+        is_removing = not all(self._is_in_spec(one["id"], one["pool"]) for one in nodes)
+        return self.simulation.is_ready(CLUSTER) and not is_moving and not is_removing
 
     # Checks
 
