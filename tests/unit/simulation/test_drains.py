@@ -204,3 +204,12 @@ def test_a_drained_node_with_both_roles_is_not_the_canary():
     with story("operations", 1) as simulation:
         simulation.drains.upgrade_beside_drained_broker(node=1, death=None)
         assert simulation.cluster.read_upgrade()["phase"] == "Complete"
+
+
+def test_a_listed_broker_is_not_removed_while_another_drained_broker_would_have_to_take_its_replicas():
+    with story("production", 139) as simulation:
+        simulation.drains.drain_broker(node=102)
+        simulation.drains.remove_drained_broker(adds_again=False)
+        condition = simulation.get_condition(CLUSTER)
+        assert condition["reason"] == "ScaleDownRefused"
+        assert "broker 102 receives no replicas" in condition["message"]

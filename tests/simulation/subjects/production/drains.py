@@ -240,10 +240,17 @@ class BrokerDrains(Subject):
         states = {node: self._read_state(node) for node in self.listed if node in kafka.brokers}
         drained = {node for node, state in states.items() if state == "Drained"}
         racks = {broker.rack for broker in kafka.brokers.values()}
+        leaving = {node for node, one in self._read_nodes().items() if not self._is_in_spec(node, one["pool"])}
+        is_removal_refused = self.simulation.get_condition(CLUSTER).get("reason") == "ScaleDownRefused"
         for node, state in states.items():
-            others = [broker for broker in kafka.brokers.values() if broker.id not in drained | {node}]
-            is_possible = len(others) >= _REPLICAS and {broker.rack for broker in others} == racks
-            if state not in ("Drained", "Ignored") and (is_possible or state != "Refused"):
+            others = [broker for broker in kafka.brokers.values() if broker.id not in drained | leaving | {node}]
+            if node in leaving:  # the removal has taken the drain's place, and may give up a rack
+                is_possible = len(others) >= _REPLICAS
+                is_refused = is_removal_refused
+            else:
+                is_possible = len(others) >= _REPLICAS and {broker.rack for broker in others} == racks
+                is_refused = state == "Refused"
+            if state not in ("Drained", "Ignored") and (is_possible or not is_refused):
                 violate("a drain ends, or is refused because it can't work", self._read_nodes()[node])
         for node in self.listed.keys() - kafka.brokers.keys():
             if str(node) not in self.simulation.get_condition(CLUSTER).get("message", ""):
