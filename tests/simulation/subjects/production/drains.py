@@ -143,6 +143,7 @@ class BrokerDrains(Subject):
         cluster.pass_time(24 * 3600, until=lambda: cluster.finished > begun and self._have_drains_ended())
         self._check_outcome()
         self._emptied = {node for node in self.listed if self._read_state(node) == "Drained"}
+        self._check_unknown_ids()
         self._annotate({})
 
     def follow_annotation(self, brokers):
@@ -252,9 +253,17 @@ class BrokerDrains(Subject):
                 is_refused = state == "Refused"
             if state not in ("Drained", "Ignored") and (is_possible or not is_refused):
                 violate("a drain ends, or is refused because it can't work", self._read_nodes()[node])
-        for node in self.listed.keys() - kafka.brokers.keys():
-            if str(node) not in self.simulation.get_condition(CLUSTER).get("message", ""):
-                violate("an id that is no broker's is reported", self.simulation.get_condition(CLUSTER))
+
+    def _check_unknown_ids(self):
+        """Only a ready cluster shows warnings, so the user first takes back the drains that block a removal."""
+        simulation = self.simulation
+        unknown = {node: since for node, since in self.listed.items() if node not in self._kafka.brokers}
+        if unknown and simulation.get_condition(CLUSTER).get("reason") == "ScaleDownRefused":
+            self._annotate(unknown)
+            self._cluster.settle()
+        for node in unknown:
+            if str(node) not in simulation.get_condition(CLUSTER).get("message", ""):
+                simulation.violate("an id that is no broker's is reported", simulation.get_condition(CLUSTER))
 
     def check_calm(self):
         kafka = self._kafka
