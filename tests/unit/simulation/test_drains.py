@@ -213,3 +213,16 @@ def test_a_listed_broker_is_not_removed_while_another_drained_broker_would_have_
         condition = simulation.get_condition(CLUSTER)
         assert condition["reason"] == "ScaleDownRefused"
         assert "broker 102 receives no replicas" in condition["message"]
+
+
+def test_partitions_are_not_throttled_while_kafka_rejects_their_moves_for_a_stopped_brokers_cordon():
+    with story("production", 155) as simulation:
+        simulation.changes.set_throttle(rate=5 * 2**20)
+        simulation.drains.undrain_stopped_broker(node=0)
+        simulation.changes.replace_pool()
+        simulation.changes.scale(by=3)
+        simulation.cluster.pass_time(120, jumps=(20,))
+        assert "Kafka rejects moves" in str(simulation.get_status(CLUSTER))
+        orders = simulation.kafka.topics["orders"]
+        entries = set(orders.config.get("leader.replication.throttled.replicas", "").split(",")) - {"", "0:2147483647"}
+        assert {int(entry.split(":")[0]) for entry in entries} == {one.index for one in orders.partitions if one.moving}

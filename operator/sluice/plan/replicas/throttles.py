@@ -94,5 +94,16 @@ def plan_throttle_lists(
     return changes
 
 
+def apply_list_changes(
+    present: Mapping[str, Lists], changes: Mapping[str, Mapping[str, str | None]]
+) -> dict[str, Lists]:
+    """The topics' lists after the changes of `plan_throttle_lists`. Brokers report them only a moment later."""
+    lists = dict(present)
+    for topic, changed in changes.items():
+        merged = {**present.get(topic, {}), **changed}
+        lists[topic] = {key: value for key, value in merged.items() if value is not None}
+    return lists
+
+
 def _entries(value: str) -> set[str]:
     return {entry.strip() for entry in value.split(",") if entry.strip()}

@@ -171,6 +171,11 @@ class ReplicaMover:
                     objects, observed, kafka, admin, drains.accepted.union(leaving), targets
                 )
                 rejected = await self._carry_out(cluster, admin, step)
+                if rejected.keys() & step.begin.keys():
+                    # Kafka may reject a move for hours, in which the partition's traffic would use up the throttle.
+                    lists = throttles.apply_list_changes(placed.lists, step.lists)
+                    if unused := throttles.plan_throttle_lists({}, await admin.list_reassignments(), lists):
+                        await alter_all_topic_configs(admin, unused)
             if step.awaits_internal_topics and placed.calm:
                 brokers = observed.desired.count_brokers(cluster.spec)
                 await self._internal_topics.shrink(cluster, kafka.snapshot, brokers, observed.desired.leaving)
