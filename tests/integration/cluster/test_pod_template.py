@@ -113,7 +113,7 @@ async def test_a_node_whose_secret_has_gone_is_not_restarted_for_another_reason(
     running = world.nodes.revisions()
     await world.as_user.delete("v1", "Secret", world.namespace, "login")
     await reconcile_cluster(world)
-    assert (await ready_condition(world))["status"] == "True", "Kafka runs as it did"
+    assert (await ready_condition(world))["reason"] == "NodeCannotRestart"
     await apply_cluster(world, template={**login, "labels": {"team": "data"}})
     for _ in range(5):
         await reconcile_cluster(world)

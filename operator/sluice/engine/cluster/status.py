@@ -336,15 +336,21 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
     complete = not desired.addresses.incomplete
     has_arrived = view.runs_version(kafka.identity.version) and complete and all(node.ready for node in nodes)
     full = {node.id: node.full_disk for node in view.nodes if node.broker and node.full_disk is not None}
+    brokers = len(kafka.brokers) if kafka.description else None
+    disks = kafka.storage or ()
+    if kafka.brief_outage:
+        # An election takes a few seconds, which is less than the usual time between two measurements.
+        brokers = before.brokers
+        disks = before.storage
     return MessagingClusterStatus(
         cluster_id=kafka.identity.cluster_id,
         version=kafka.identity.version if has_arrived else before.version,
         format_version=kafka.identity.format_version,
-        brokers=len(kafka.brokers) if kafka.description else None,
+        brokers=brokers,
         nodes=nodes,
         removed_ids=list(report.observed.removed_ids),
         listeners=list_listener_statuses(cluster.spec.listeners, before.listeners, desired.addresses, desired.served),
-        storage=add_full_disks(kafka.storage or (), full),
+        storage=add_full_disks(disks, full),
         volumes=before.volumes,
         stray_folders=limit_listed_folders(report.strays.entries),
         stray_deletion=before.stray_deletion,
