@@ -110,7 +110,7 @@ CALLERS = [
     Caller(read_signed_url, RANGE, "than the range", uses_proxy=True, adds_ca=True, status=206),
     Caller(query_prometheus, 16 * MIB, "larger than 16 MiB", uses_proxy=False),
     Caller(read_node_metrics, 16 * MIB, "larger than 16 MiB", uses_proxy=False, has_tls=False),
-    Caller(query_supervisor, 16 * MIB, "larger than 16 MiB", uses_proxy=False),
+    Caller(query_supervisor, 32 * MIB, "larger than 32 MiB", uses_proxy=False),
 ]
 
 
