@@ -178,3 +178,27 @@ def test_a_broker_is_drained_while_the_record_of_a_lost_brokers_replicas_is_refu
         assert "demo-replaced-100" in read_message(simulation)
         allow()
         assert simulation.cluster.pass_time(3 * 3600, until=lambda: not kafka.list_partitions(100), jumps=(400,))
+
+
+def test_a_lost_broker_that_has_left_the_spec_is_replaced_although_the_removal_is_refused():
+    with story("production", SEED) as simulation:
+        simulation.changes.scale(by=3)
+        simulation.cluster.settle()
+        kafka = simulation.kafka
+        kafka.create_topic("wide", 1, replicas=5)
+        simulation.changes.scale(by=-2)
+        simulation.cluster.wait(time="3m")
+        working = [partition.place for partition in kafka.list_partitions(104)]
+        assert working
+        assert [partition.place for partition in kafka.list_partitions(105)]
+
+        def list_topics_of_lost_broker():
+            return {partition.topic.name for partition in kafka.list_partitions(105)} - {"wide", "sluice-probe"}
+
+        simulation.outages.lose_machine(node=105, time="9h")
+        simulation.cluster.wait(time="15m")
+        assert "orders" in list_topics_of_lost_broker()
+        assert simulation.cluster.pass_time(4 * 3600, until=lambda: not list_topics_of_lost_broker(), jumps=(400,))
+        assert [partition.place for partition in kafka.list_partitions(104)] == working
+        assert "ScaleDownRefused" in {notice.reason for notice in simulation.notices}
+        kafka.delete_topic("wide")

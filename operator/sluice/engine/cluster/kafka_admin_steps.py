@@ -147,4 +147,4 @@ class RunningKafka:
             if node.name in objects.recoveries and objects.recoveries[node.name].is_worth_waiting_for(now)
         }
         gone = broker_removal_and_transfers.find_gone_brokers(away, up_since, patience, now)
-        return away, gone - coming - observed.desired.leaving
+        return away, gone - coming

@@ -43,6 +43,7 @@ class ObservedReplicas:
         lists: throttled-replica lists, by topic.
         rates: throttle rates among the cluster-wide broker defaults.
         leaving: names of brokers that the spec no longer has, by id.
+        lost: leaving brokers that have been away for too long.
         records: placements from before other brokers took over the replicas, by broker.
         calm: moves may begin; else nodes are about to be restarted.
         silent: unfenced brokers that don't report their free disk space.
@@ -56,6 +57,7 @@ class ObservedReplicas:
     rates: Mapping[str, str]
     brokers: PlacementBrokers
     leaving: Mapping[int, str] = field(default_factory=dict)
+    lost: frozenset[int] = frozenset()
     records: Mapping[int, Placements] = field(default_factory=dict)
     calm: bool = True
     silent: Sequence[int] = ()
@@ -189,7 +191,10 @@ def placements_after_moves(state: ObservedReplicas) -> list[PlacedPartition]:
 def check_removals(
     state: ObservedReplicas, partitions: Sequence[PlacedPartition]
 ) -> tuple[PlacementBrokers, Problem | None]:
-    """The brokers to plan for, and the reason if the leaving ones can't be removed. These then count as staying."""
+    """The brokers to plan for, and the reason if the leaving ones can't be removed.
+
+    These then count as staying, except for lost brokers, whose partitions would otherwise lack a replica until then.
+    """
     brokers, names = state.brokers, list(state.leaving.values())
     if not names:
         return brokers, None
@@ -199,7 +204,7 @@ def check_removals(
         problem = _refuse_if_too_full(state, partitions) or problem
     if problem is None:
         return brokers, None
-    return replace(brokers, staying=brokers.staying | state.leaving.keys()), problem
+    return replace(brokers, staying=brokers.staying | (state.leaving.keys() - state.lost)), problem
 
 
 def _refuse_if_too_full(state: ObservedReplicas, partitions: Sequence[PlacedPartition]) -> Problem | None:

@@ -1,6 +1,7 @@
 """Kubernetes refuses or holds one of the cluster's objects; and the checks that Sluice reports it and continues."""
 
 from sluice.api.objects import Key
+from sluice.manifests.names import PROBE_TOPIC
 from tests.simulation.kubernetes import OPERATOR
 from tests.simulation.kubernetes.errors import ApiError
 from tests.simulation.subject import Subject, action, to_seconds
@@ -21,6 +22,8 @@ _CHANGES = ("add a broker", "remove a broker", "change pods", "change a setting"
 _TROUBLES = ("none", "full disks", "lost broker")
 _REPLACED_AFTER = 3600 + 600
 """The default of ``replaceAfter``, and some time to notice."""
+_ROOMY_SHARE = 0.75
+"""A disk that is no fuller than this after a move is below the limit for moves."""
 
 
 def _is_free(refusals, **_):
@@ -150,20 +153,39 @@ class Refusals(Subject):
         self._unreported.report("an object that Kubernetes refuses is reported", faults)
 
     def _check_replacement(self):
-        """Whether the replicas have somewhere to go is left to the checks of moves."""
+        """How fast the replicas move is left to the checks of moves."""
         kafka = self.simulation.kafka
         faults = {}
-        if self.obstacle is not None:
-            transfers = {node["id"]: node.get("transfer") for node in self.simulation.get_status(CLUSTER)["nodes"]}
-            for node in self._cluster.nodes.without_machine & transfers.keys() & self._list_wanted_nodes():
+        is_moving = any(partition.moving for partition in kafka.list_partitions())
+        if self.obstacle is not None and kafka.has_quorum() and not is_moving:
+            for node in self._cluster.nodes.without_machine & kafka.brokers.keys():
                 if self.affects("ConfigMap", f"{CLUSTER.name}-replaced-{node}"):
                     continue  # without this record, the broker would never get its replicas back
-                if self._has_spare_broker(node) and not kafka.is_serving(node) and transfers[node] is None:
-                    faults[node] = f"nothing takes over the replicas of broker {node}, because of {self.obstacle}"
+                if not kafka.is_serving(node) and (places := self._list_movable(node)):
+                    faults[node] = f"nothing takes over {places[0]} from broker {node}, because of {self.obstacle}"
         self._unreplaced.report("one object's problem doesn't stop the replacement of a lost broker", faults)
 
+    def _list_movable(self, node):
+        """The broker's partitions for which another broker has room, without the loss of a rack."""
+        kafka = self.simulation.kafka
+        wanted = self._list_wanted_nodes() - self.simulation.drains.listed.keys()
+        takers = [broker for broker in kafka.list_serving() if broker.id in wanted and broker.stuck_with is None]
+        places = []
+        for partition in kafka.list_partitions(node):
+            if partition.leader is None or partition.topic.name == PROBE_TOPIC:
+                continue
+            if any(self._can_take(broker, partition, node) for broker in takers):
+                places.append(partition.place)
+        return places
+
+    def _can_take(self, broker, partition, node):
+        kafka = self.simulation.kafka
+        racks = {kafka.brokers[other].rack for other in partition.replicas if other != node and other in kafka.brokers}
+        keeps_racks = broker.rack is None or broker.rack not in racks
+        has_room = kafka.count_used_bytes(broker.id) + partition.extra_bytes < _ROOMY_SHARE * broker.disk_bytes
+        return broker.id not in partition.replicas and keeps_racks and has_room
+
     def _list_wanted_nodes(self):
-        """A broker that has left the spec is drained instead of replaced, unless its removal is refused."""
         pools = {pool["name"]: pool for pool in self.simulation.get(CLUSTER)["spec"]["nodePools"]}
         wanted = set()
         for body in self._server.peek_all("StatefulSet", CLUSTER.namespace):
@@ -172,9 +194,3 @@ class Refusals(Subject):
             if pool is not None and node in list_wanted_ids(pool, [node]):
                 wanted.add(node)
         return wanted
-
-    def _has_spare_broker(self, node):
-        kafka = self.simulation.kafka
-        serving = {broker.id for broker in kafka.list_serving()}
-        partitions = kafka.list_partitions(node) if node in kafka.brokers else ()
-        return any(serving - set(partition.replicas) for partition in partitions)

@@ -269,7 +269,7 @@ class ReplicaMover:
                 staying=staying,
                 serving=staying & serving,
                 racks=read_racks(observed, kafka),
-                gone=kafka.gone - drained,
+                gone=kafka.gone & staying,
                 new=frozenset(id_ for id_, what in observed.transfers.items() if what in _SHARES),
                 returned={id_: before for id_, before in records.items() if id_ in staying & serving - kafka.clearing},
                 disks=replace(room, growing_pools=group_growing_nodes(desired.nodes)),
@@ -279,6 +279,7 @@ class ReplicaMover:
                 ),
             ),
             leaving=desired.names_of_leaving,
+            lost=kafka.gone & desired.leaving,
             records=records,
             calm=calm,
             silent=sorted(silent),
@@ -326,7 +327,7 @@ def _remaining_transfers(
     if step.moves.filled:  # brokers that are away aren't waited for
         ended |= {broker for broker, transfer in left.items() if transfer is Transfer.BALANCING}
     if step.problem is not None:  # they stay, as they were
-        ended |= placed.leaving.keys()
+        ended |= placed.leaving.keys() - placed.lost
     left = {broker: transfer for broker, transfer in left.items() if broker not in ended}
     moving = bool(
         step.running or step.begin or step.reorder or step.cancel or placed.ended or (step.moves.left and placed.calm)
