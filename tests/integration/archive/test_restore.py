@@ -18,6 +18,7 @@ from sluice.api.reasons import Reason
 from sluice.archive.store import BucketAddress, open_store
 from sluice.engine.cluster.restore_step import ClusterRestores
 from sluice.engine.cluster.status import complete_status
+from sluice.engine.restore.step import RestoreReadiness
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kafka.admin.client import KafkaAdmin
@@ -84,7 +85,9 @@ async def reconcile_own_cluster(world: World, kafka_id: str) -> None:
     cluster = world.index.resource(world.cluster)
     assert cluster is not None
     observed = cluster.status.model_copy(update={"cluster_id": kafka_id, "conditions": []})
-    restore = await ClusterRestores(world.context).advance(cluster, observed, has_kafka=True, is_ready=True)
+    restore = await ClusterRestores(world.context).advance(
+        cluster, observed, has_kafka=True, readiness=RestoreReadiness()
+    )
     own = ClusterReadiness(True, Reason.READY, "Kafka is running")
     status = complete_status(cluster, observed, own, restore, None, world.now)
     await conditions.write_status(world.context, cluster, status)

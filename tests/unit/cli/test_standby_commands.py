@@ -161,6 +161,14 @@ def test_a_stale_status_promises_nothing_and_prevents_only_a_switchover(regions,
     assert regions.promote["mode"] == "Failover"
 
 
+@pytest.mark.parametrize(("age", "exit_code"), [(15, 3), (100, 1)])
+def test_a_rejected_object_prevents_a_switchover_only_if_the_standby_is_no_longer_checked(regions, age, exit_code):
+    rejected = [make_condition("Ready", "False", "InvalidSpec"), make_condition("Stalled", reason="InvalidSpec")]
+    regions.change(report(completeUntil=ago(age)))
+    regions.change({"status": {"conditions": rejected}})
+    run("standby switchover west --timeout 0", exit_code)
+
+
 def test_status_and_dashboard_show_a_delay_that_grows_without_the_operator(regions):
     assert "Standby:       Following, delay 9s\n" in run("status").stdout
     regions.change(report(completeUntil=ago(7200)))
@@ -227,7 +235,10 @@ def test_a_request_for_an_earlier_standby_is_replaced(regions):
 
 
 def test_a_failover_replaces_a_blocked_switchover_but_not_the_reverse(regions):
-    stalled = [make_condition("Ready", "False"), make_condition("Stalled", message="the primary is down")]
+    stalled = [
+        make_condition("Ready", "False"),
+        make_condition("Stalled", reason="RestoreBlocked", message="the primary is down"),
+    ]
     regions.change(request(SWITCHOVER | {"clientsStopped": True}) | {"status": {"conditions": stalled}})
     assert "the primary is down" in run("standby switchover west", 1).stderr
     run("standby failover west --reason INC-1 --timeout 0", 3)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
 from sluice.api.archive import HandoverStatus
@@ -18,6 +18,8 @@ from sluice.plan.times import format_time
 
 KIND: Final = "MessagingCluster"
 POLL_SECONDS: Final = 1.0
+_RECENT: Final = timedelta(minutes=1)
+"""Even the largest standby is checked more often."""
 
 
 def get_standby(cluster: Cluster) -> StandbyStatus | None:
@@ -45,10 +47,15 @@ def is_spec_processed(cluster: Cluster) -> bool:
 def explain_stale_status(cluster: Cluster) -> str | None:
     """The reason why a standby's status doesn't show whether a promotion would work now; None if it does."""
     ready = find_condition(cluster, ConditionType.READY)
-    summary = summarise_standby(cluster.status.restore, datetime.now(UTC))
+    now = datetime.now(UTC)
+    summary = summarise_standby(cluster.status.restore, now)
     if cluster.paused:
         return f"{cluster.name} is paused. Remove its {PAUSED_ANNOTATION} annotation"
-    if ready is not None and ready.reason in (Reason.KAFKA_UNREACHABLE, Reason.INVALID_SPEC, Reason.INTERNAL_ERROR):
+    failures = [Reason.KAFKA_UNREACHABLE]
+    if summary is None or summary.measured_at is None or now - summary.measured_at > _RECENT:
+        # A single rejected object has these reasons too, but the operator then goes on checking the standby.
+        failures += [Reason.INVALID_SPEC, Reason.INTERNAL_ERROR]
+    if ready is not None and ready.reason in failures:
         return f"the operator can't check the standby: {ready.message}"
     if summary is not None and summary.stale and summary.measured_at is not None:
         return (

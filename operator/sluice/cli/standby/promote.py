@@ -10,6 +10,7 @@ from pydantic import ValidationError
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import Cluster, find_condition
+from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import Promotion, PromotionMode, StandbyState, StandbyStatus
 from sluice.cli.kubernetes import get_resource, wait_for_resource, with_kubernetes
@@ -148,7 +149,19 @@ def _describe_step(cluster: Cluster) -> str:
 
 def _find_stall(cluster: Cluster) -> str | None:
     stalled = find_condition(cluster, ConditionType.STALLED)
-    return stalled.message if stalled and stalled.status == "True" and objects.is_spec_processed(cluster) else None
+    if stalled is None or stalled.status != "True" or not objects.is_spec_processed(cluster):
+        return None
+    return stalled.message if stalled.reason == Reason.RESTORE_BLOCKED or _may_be_blocked(cluster) else None
+
+
+def _may_be_blocked(cluster: Cluster) -> bool:
+    """A cluster can be stalled by a problem that its promotion doesn't depend on."""
+    standby = objects.get_standby(cluster)
+    request = objects.find_requested_promotion(cluster)
+    if standby is None or objects.explain_stale_status(cluster) is not None:
+        return True
+    is_switchover = request is not None and request.mode is PromotionMode.SWITCHOVER
+    return bool(standby.switchover_blockers if is_switchover else standby.failover_blockers)
 
 
 def _explain_approval(cluster: Cluster, flags: PromotionFlags) -> None:

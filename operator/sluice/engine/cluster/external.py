@@ -18,6 +18,7 @@ from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS
 from sluice.engine.cluster.closure_step import check_closure
 from sluice.engine.cluster.restore_step import ClusterRestores
 from sluice.engine.cluster.status import complete_status
+from sluice.engine.restore.step import RestoreReadiness
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of, remove_finalizer
@@ -117,7 +118,7 @@ async def report_external(
     notes += surveys.list_warnings(cluster.key)
     message = join_sentences([describe_external_cluster(cluster, len(description.brokers)), *notes])
     own = ClusterReadiness(True, Reason.READY, message)
-    restore = await restores.advance(cluster, observed, has_kafka=True, is_ready=True)
+    restore = await restores.advance(cluster, observed, has_kafka=True, readiness=RestoreReadiness())
     closure = await check_closure(context, cluster, has_kafka=True)
     status = complete_status(cluster, observed, own, restore, closure, context.clock())
     await conditions.write_status(context, cluster, status)

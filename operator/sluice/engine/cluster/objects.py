@@ -130,6 +130,7 @@ class ClusterObjects:
         """New pools whose node ids couldn't be stored in the identity. Their nodes get no volumes."""
         self._problems: dict[Problem, None] = {}
         self._failed_nodes: set[str] = set()
+        self._outdated: set[tuple[str, str]] = set()
         self._found: dict[tuple[str, str], Body] = {}
         self._decoded: dict[str, tuple[Body | None, dict[str, str]]] = {}
         ours = labels.cluster_labels(cluster.name)
@@ -213,6 +214,10 @@ class ClusterObjects:
         """Whether an attempt for the node with this name has failed."""
         return node in self._failed_nodes
 
+    def is_outdated(self, kind: str, name: str) -> bool:
+        """Whether an object exists, but `ensure` has failed to update it."""
+        return (kind, name) in self._outdated
+
     @property
     def problems(self) -> list[Problem]:
         """The problems of failed attempts and of objects that are being deleted. Those that need a user come first."""
@@ -243,8 +248,11 @@ class ClusterObjects:
             compared = with_rewritten_images(desired, actual, FIELD_MANAGER) if kind == "StatefulSet" else desired
             if not needs_apply(compared, actual, FIELD_MANAGER):
                 return actual
+            self._outdated.add((kind, name))
         with _explain_refusals(desired):
-            return self._remember(await self.kube.apply(desired))
+            stored = await self.kube.apply(desired)
+        self._outdated.discard((kind, name))
+        return self._remember(stored)
 
     async def create(self, body: Mapping[str, Any]) -> Body:
         """Create an object that must never be overwritten; if it exists already, return the stored object.

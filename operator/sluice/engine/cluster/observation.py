@@ -108,6 +108,7 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
         settling=has_recent_start(objects, desired.nodes, now),
         problems=[*(problem for problem in problems if problem is not None), *windows, *desired.problems],
         keys=KeysView(cluster.status.keys) if authorities.failed else keys.view(),
+        has_authorities=not authorities.failed,
         drains=drains,
         removed_ids=accepted.removed_ids,
     )

@@ -44,6 +44,7 @@ from sluice.engine.cluster.replicas.rebalance_advisor import RebalanceAdvisor
 from sluice.engine.cluster.replicas.rebalance_previews import RebalancePreviews
 from sluice.engine.cluster.replicas.rebalance_runs import warn_of_malformed_request
 from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes, mark_idle_nodes
+from sluice.engine.cluster.restore_readiness import assess_restore_readiness
 from sluice.engine.cluster.restore_step import ClusterRestores
 from sluice.engine.cluster.restored_nodes import stop_restored_nodes
 from sluice.engine.cluster.stale_request_annotations import record_past_requests
@@ -51,7 +52,6 @@ from sluice.engine.cluster.status import (
     MOVES_AGAIN,
     READY_AGAIN,
     ClusterReport,
-    assess_own_readiness,
     build_cluster_status,
     build_observed_status,
 )
@@ -259,7 +259,7 @@ class ClusterReconciler:
             growth=growth,
         )
         report = await self._run_checks(cluster, objects, report)
-        report = replace(report, restore=await self._advance_restore(cluster, report))
+        report = replace(report, restore=await self._advance_restore(cluster, objects, report))
         report = replace(report, closure=await check_closure(context, cluster, has_kafka=report.has_kafka))
         await self._write(cluster, report)
         is_measuring = await self._answer_previews(cluster, objects, report)
@@ -376,11 +376,11 @@ class ClusterReconciler:
         problems = [*objects.problems, *report.lost, *untrusted]
         return replace(report, lost=problems, log_levels=log_levels, spread=spread, advice=advice)
 
-    async def _advance_restore(self, cluster: Cluster, report: ClusterReport) -> RestoreResult:
+    async def _advance_restore(self, cluster: Cluster, objects: ClusterObjects, report: ClusterReport) -> RestoreResult:
         """Take the next step of a restore or a standby, which includes its promotion."""
         status = build_observed_status(cluster, report)
-        is_ready = assess_own_readiness(cluster, report).is_ready
-        return await self._restores.advance(cluster, status, has_kafka=report.has_kafka, is_ready=is_ready)
+        readiness = assess_restore_readiness(replace(cluster, status=status), objects, report)
+        return await self._restores.advance(cluster, status, has_kafka=report.has_kafka, readiness=readiness)
 
     async def _answer_previews(self, cluster: Cluster, objects: ClusterObjects, report: ClusterReport) -> bool:
         """Answer a request for the preview of a rebalance. Return whether traffic is still being measured for it."""

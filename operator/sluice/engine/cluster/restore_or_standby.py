@@ -60,7 +60,7 @@ class RestoreOrStandby:
 
     async def _plan(self, current: RestorePass) -> RestoreState | RestoreReport:
         await self.restores.remove_previous_workers(current)
-        if not current.is_ready:
+        if not current.readiness.can_copy:
             return RestoreReport(current.cluster.status.restore)
         if not current.restore_from.follow:
             return await self.restores.freeze_plan(current)

@@ -17,7 +17,7 @@ from sluice.api.restore import ENDED_PHASES, RestorePhase, RestoreStatus
 from sluice.api.standby import StandbyState
 from sluice.archive.errors import ArchiveError
 from sluice.engine.cluster.restore_or_standby import RestoreOrStandby
-from sluice.engine.restore.step import RestorePass
+from sluice.engine.restore.step import RestorePass, RestoreReadiness
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.loop import explain_error, log_failure
 from sluice.engine.runtime.reconciler import Context, Outcome
@@ -108,21 +108,20 @@ class ClusterRestores:
             await self._actions.restores.withdraw_unused_key(cluster)
 
     async def advance(
-        self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, is_ready: bool
+        self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, readiness: RestoreReadiness
     ) -> RestoreResult:
         """Take the next steps of a cluster's restore or standby, up to a promotion. A failure is part of the result.
 
         Args:
             observed: the status of the nodes and of Kafka, as this reconciliation has found them.
             has_kafka: Kafka answers requests, which it may do although the cluster isn't ready.
-            is_ready: the cluster is ready but for its restore.
 
         Raises:
             ChangedError: the cluster was changed in the meantime.
             NotLeaderError: this replica may no longer write.
         """
         try:
-            outcome = await self._take_steps(cluster, observed, has_kafka=has_kafka, is_ready=is_ready)
+            outcome = await self._take_steps(cluster, observed, has_kafka=has_kafka, readiness=readiness)
         except (ChangedError, NotLeaderError):
             raise
         except Exception as error:  # noqa: BLE001 - the rest of the cluster's status doesn't depend on this step
@@ -132,7 +131,7 @@ class ClusterRestores:
         return _summarize(cluster, outcome)
 
     async def _take_steps(
-        self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, is_ready: bool
+        self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, readiness: RestoreReadiness
     ) -> _RestoreOutcome:
         previous = _find_previous_restore(cluster, observed)
         state = find_state_in_status(previous)
@@ -146,7 +145,7 @@ class ClusterRestores:
             return _RestoreOutcome(unfinished, Reason.RESTORE_BLOCKED, stalled=True)
         self._whole.pop(cluster.key, None)
         if has_kafka and observed.cluster_id:
-            outcome = await self._run_actions(cluster, observed, observed.cluster_id, state, is_ready=is_ready)
+            outcome = await self._run_actions(cluster, observed, observed.cluster_id, state, readiness=readiness)
         else:
             outcome = await self._wait_for_kafka(cluster, observed)
         self._publish_new_phase(cluster, previous, outcome.restore)
@@ -174,7 +173,13 @@ class ClusterRestores:
         return _RestoreOutcome(report_standby_interruption(restore, why, self._context.clock()))
 
     async def _run_actions(
-        self, cluster: Cluster, observed: MessagingClusterStatus, kafka_id: str, state: RestoreState, *, is_ready: bool
+        self,
+        cluster: Cluster,
+        observed: MessagingClusterStatus,
+        kafka_id: str,
+        state: RestoreState,
+        *,
+        readiness: RestoreReadiness,
     ) -> _RestoreOutcome:
         was_open = _was_open(cluster, observed)
         unchanged = _find_unchanged_restore(cluster, observed)
@@ -182,7 +187,7 @@ class ClusterRestores:
         cluster = replace(cluster, status=observed.model_copy(update={"restore": previous}))
         try:
             admin = await self._context.clusters.admin_of(cluster.key)
-            current = RestorePass(self._context, cluster, admin, kafka_id, is_ready, was_open)
+            current = RestorePass(self._context, cluster, admin, kafka_id, readiness, was_open)
             restore, stalled = await self._actions.advance(current, state)
         except ChangedError:
             raise

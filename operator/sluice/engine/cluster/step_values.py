@@ -226,6 +226,7 @@ class ObservedCluster:
         problems: parts of the spec that aren't done.
         notes: warnings for the message of the Ready condition.
         keys: certificates and CAs that brokers reload.
+        has_authorities: the Secrets of the CAs are in order, so that certificates can be issued.
         drains: brokers that the annotation asks to drain.
         removed_ids: the accepted ``removedIds`` of all pools.
     """
@@ -241,6 +242,7 @@ class ObservedCluster:
     problems: Sequence[Problem] = ()
     notes: Sequence[str] = ()
     keys: KeysView = field(default_factory=KeysView)
+    has_authorities: bool = True
     drains: DrainRequests = field(default_factory=DrainRequests)
     removed_ids: Sequence[int] = ()
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
 from sluice.api.base import ClusterReference
@@ -25,19 +25,31 @@ _BACKOFF_LIMIT: Final = 20
 
 
 @dataclass(frozen=True)
+class RestoreReadiness:
+    """What the state of a cluster's nodes allows its restore or standby to do. By default, nothing has to wait.
+
+    Attributes:
+        can_copy: all brokers run as the spec asks, and workers can reach them.
+        client_obstacles: the reasons why clients shouldn't be sent to the cluster now.
+    """
+
+    can_copy: bool = True
+    client_obstacles: Sequence[str] = ()
+
+
+@dataclass(frozen=True)
 class RestorePass:
     """One reconciliation of a cluster's restore.
 
     Attributes:
-        is_ready: the cluster is ready but for its restore.
-        was_open: it has had a status without ``restoreFrom``, so its other objects may have used this Kafka.
+        was_open: the cluster has had a status without ``restoreFrom``, so its objects may have used this Kafka.
     """
 
     context: Context
     cluster: Cluster
     admin: KafkaAdmin
     kafka_id: str
-    is_ready: bool = True
+    readiness: RestoreReadiness = field(default_factory=RestoreReadiness)
     was_open: bool = False
 
     @property

@@ -51,7 +51,7 @@ async def _find_worth_refilling(step: StandbyPass, wanted: Mapping[str, TopicAtP
 async def _can_afford_refill(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) -> bool:
     """A true copy is given up only while recent records are arriving, and no promotion is requested."""
     current, progress = step.current, assess_progress(step.record, wanted, step.positions)
-    if not current.is_ready or progress.filling or find_wanted_promotion(current.restore_from, step.record):
+    if not current.readiness.can_copy or progress.filling or find_wanted_promotion(current.restore_from, step.record):
         return False
     applied = await step.read_point_before(progress.commit)
     return applied is not None and current.context.archives.read_clock_ms() - applied.point.time_ms < _RECENT_MS

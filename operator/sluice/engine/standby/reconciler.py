@@ -247,8 +247,10 @@ def _list_blockers(step: StandbyPass, progress: StandbyProgress, until: str | No
     current, spec = step.current, step.current.restore_from
     seconds = standby_status.measure_delay_seconds(until, current.context.clock())
     damage, unready = ask_for_damage(spec, step.positions), []
-    if not current.is_ready:
-        unready.append("the standby's Kafka cluster isn't ready. See its Ready condition")
+    if obstacles := current.readiness.client_obstacles:
+        unready.append(
+            f"the standby's Kafka cluster isn't ready for clients: {'; '.join(obstacles)}. See its Ready condition"
+        )
     try:
         _require_own_archive(current, step.archive)
         if isinstance(root_key := step.repository.keyrings.root_key, SecretRootKey):

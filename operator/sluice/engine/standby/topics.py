@@ -198,7 +198,7 @@ async def _create_partitions(
             " on the primary. Stop the standby's clients, and delete each such topic on the standby"
         )
     # While a broker restarts, a new topic would get too few replicas for good.
-    may_shrink = step.current.is_ready or step.is_failing_over
+    may_shrink = step.current.readiness.can_copy or step.is_failing_over
     settings = tuple(step.known.lifted.items())  # the other settings follow before a worker starts
     if new := [
         NewTopic(name, counts[name], targets.count_replicas(topic.as_restored(), brokers), settings)

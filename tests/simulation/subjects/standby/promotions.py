@@ -48,6 +48,7 @@ class Promotions(Subject):
     has_opened = _is_unapproved = _has_super_user = False
     count = _steps_left = 0
     _mode = None
+    _archived_until = 0.0
 
     def prepare(self):
         self._sites, self._step_reached = self.simulation.sites, asyncio.Event()
@@ -206,11 +207,14 @@ class Promotions(Subject):
         self.simulation.clients.stop()
         self.write_request(None)  # an earlier try may still be blocked
         self.simulation.following.catch_up(then=0)
-        self._mode = "Switchover"
-        arguments = (CLUSTER.name, "-n", CLUSTER.namespace, "--reason", _REASON, *flags)
-        result = self._sites.standby.region.command("standby", "switchover", *arguments, ctrl_c=120)
+        result = self.run_command("switchover", *flags)
         if result.exit_code:
             self.simulation.violate("the command switches over to a standby that has everything", result.output)
+
+    def run_command(self, command, *flags):
+        self._mode = command.capitalize()
+        arguments = (CLUSTER.name, "-n", CLUSTER.namespace, "--reason", _REASON, *flags)
+        return self._sites.standby.region.command("standby", command, *arguments, ctrl_c=120)
 
     def _stop_clients(self):
         """A user first tries it without stopping them."""
