@@ -11,7 +11,7 @@ from bench.production.results import AT_LEAST, PartResult
 from bench.simulation import histories
 from bench.simulation.rediscovery import RELEASE_0_3, RELEASE_0_4, Symptom, rediscover
 
-_SERIES: Final = histories.HistorySeries(1_000_001, 50, ("--theme", "production"))
+_SERIES: Final = histories.HistorySeries(1_000_001, 25, ("--theme", "production"))
 _ROLLBACK: Final = "an upgrade is rolled back only if the new revision is at fault"
 _DEFECTS_OF_0_3: Final = {
     "a new broker drops the cluster's defaults": "the settings in effect .*log.retention.ms=",

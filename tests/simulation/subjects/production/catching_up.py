@@ -45,7 +45,9 @@ class CatchingUp(Subject):
     @action(0.5, node=list_brokers, time=_TIMES, is_stalled=(False, True), when=_may_lag)
     def upgrade_lagging_broker(self, node, time, is_stalled):
         """A broker refills a new disk, or can't copy at all, when an unrelated change is merged."""
-        if not is_stalled:
+        if is_stalled:
+            self.simulation.changes.note_stall(node)
+        else:
             self._write_backlog(node, time).begun = self.simulation.now
         self.simulation.outages.lag(node=node, time=time, then=0)
         self._upgrade()

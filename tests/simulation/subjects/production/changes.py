@@ -33,6 +33,7 @@ class Changes(Subject):
         """Since the cluster was last settled: Sluice's restarts by node, and the changes that need one by group."""
         self._needed_by_all = 0
         self._phase, self._is_rollback_due = None, False
+        self._has_stalled_in_upgrade = False
         self._last_start = 0
         self.racks_came_later = False
 
@@ -127,6 +128,8 @@ class Changes(Subject):
             group.fields = {}
             self._apply(restarts=[group])
         self._former = None
+        if self._has_stalled_in_upgrade and self._phase in ("RollingBack", "RolledBack"):
+            self.simulation.annotate(CLUSTER, {"sluice.dev/upgrade-retry": "1"})
 
     def list_restarted(self):
         """The nodes that Sluice has restarted since the cluster was last settled, the earliest first."""
@@ -153,6 +156,12 @@ class Changes(Subject):
             cluster.pass_time(900, until=lambda: self._restarts.total() >= before + count or cluster.is_settled())
 
     # Checks
+
+    def note_stall(self, node):
+        """If a broker stops copying while it runs a change that isn't complete, that change may be the cause."""
+        if self._restarts[node]:
+            self._is_rollback_due = True
+            self._has_stalled_in_upgrade = True
 
     def _note_stop(self, process):
         """Called inside the request that deletes a pod, or scales its StatefulSet to 0."""
