@@ -81,6 +81,12 @@ def refuse_new_broker(region):
     return allow
 
 
+def refuse_new_certificates(region):
+    allow = refuse(region, "Secret", "demo-nodes-0-listeners")
+    assert region.annotate(CLUSTER, {"sluice.dev/rotate-certificates": "1"})
+    return allow
+
+
 def is_following(site):
     return site.status.get("state") == "Following"
 
@@ -131,6 +137,7 @@ def test_a_promotion_and_its_command_succeed_despite_a_problem_that_they_do_not_
         (refuse_policy_change, "NetworkPolicy demo"),
         (lose_ca_certificate, "Secret demo-ca-cert"),
         (refuse_new_broker, "is unavailable"),
+        (refuse_new_certificates, "Secret demo-nodes-0-listeners is out of date"),
     ],
 )
 def test_the_primary_remains_open_while_the_standby_lacks_something_that_clients_need(cause, words):
@@ -144,3 +151,30 @@ def test_the_primary_remains_open_while_the_standby_lacks_something_that_clients
         assert words in sites.standby.restore["message"]
         mend()
         assert sites.wait_until(lambda: sites.standby.allows("Write"), 150), sites.describe()
+
+
+def test_a_switchover_is_refused_while_the_standbys_volume_is_being_deleted():
+    with Simulation(STANDBY, MANAGED_STANDBY) as simulation:
+        simulation.following.catch_up()
+        sites = simulation.sites
+        region = sites.standby.region
+        hold(region, "PersistentVolumeClaim", "data-demo-nodes-0")
+        assert sites.wait_until(lambda: not region.is_ready(CLUSTER), 30)
+        result = simulation.promotions.run_command("switchover")
+        assert result.exit_code == 1, result.output
+        assert "demo-nodes-0 wouldn't come back from a restart" in result.output
+        assert sites.primary.allows("Write")
+
+
+def test_the_command_reports_a_cancellation_by_the_primary_although_the_standby_has_another_problem():
+    with Simulation(STANDBY, MANAGED_STANDBY) as simulation:
+        simulation.following.catch_up()
+        sites = simulation.sites
+        lose_policy(sites.standby.region)
+        simulation.promotions.write_request("Switchover")
+        assert sites.wait_until(lambda: not sites.primary.allows("Write"), 60)
+        simulation.promotions.cancel_on_primary()
+        assert sites.wait_until(lambda: "has cancelled" in sites.standby.restore["message"], 60)
+        result = simulation.promotions.run_command("switchover")
+        assert result.exit_code == 1, result.output
+        assert "the primary has cancelled the switchover" in result.output

@@ -21,7 +21,7 @@ from sluice.cli.standby import objects
 from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.kube.client import Kube
 from sluice.plan.handover.closure import was_demoted
-from sluice.plan.text import name_items
+from sluice.plan.text import join_sentences, name_items
 from sluice.plan.times import format_duration
 
 _SPEC_SECONDS: Final = 15
@@ -151,17 +151,15 @@ def _find_stall(cluster: Cluster) -> str | None:
     stalled = find_condition(cluster, ConditionType.STALLED)
     if stalled is None or stalled.status != "True" or not objects.is_spec_processed(cluster):
         return None
-    return stalled.message if stalled.reason == Reason.RESTORE_BLOCKED or _may_be_blocked(cluster) else None
-
-
-def _may_be_blocked(cluster: Cluster) -> bool:
-    """A cluster can be stalled by a problem that its promotion doesn't depend on."""
     standby = objects.get_standby(cluster)
+    is_stale = objects.explain_stale_status(cluster) is not None
+    if stalled.reason == Reason.RESTORE_BLOCKED or standby is None or is_stale:
+        return stalled.message
+    # The cluster is stalled by a problem of its own, which its promotion may not depend on.
     request = objects.find_requested_promotion(cluster)
-    if standby is None or objects.explain_stale_status(cluster) is not None:
-        return True
     is_switchover = request is not None and request.mode is PromotionMode.SWITCHOVER
-    return bool(standby.switchover_blockers if is_switchover else standby.failover_blockers)
+    blockers = standby.switchover_blockers if is_switchover else standby.failover_blockers
+    return join_sentences([*blockers, stalled.message]) if blockers else None
 
 
 def _explain_approval(cluster: Cluster, flags: PromotionFlags) -> None:

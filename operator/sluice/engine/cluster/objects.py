@@ -215,7 +215,7 @@ class ClusterObjects:
         return node in self._failed_nodes
 
     def is_outdated(self, kind: str, name: str) -> bool:
-        """Whether an object exists, but `ensure` has failed to update it."""
+        """Whether an object exists, but `ensure` or `patch` has failed to update it."""
         return (kind, name) in self._outdated
 
     @property
@@ -274,10 +274,12 @@ class ClusterObjects:
         meta = body["metadata"]
         version = {"uid": meta["uid"], "resourceVersion": meta["resourceVersion"]}
         guarded = {**patch, "metadata": {**patch.get("metadata", {}), **version}}
+        self._outdated.add((body["kind"], meta["name"]))
         try:
             changed = await self.kube.patch(body["apiVersion"], body["kind"], meta["namespace"], meta["name"], guarded)
         except ConflictError as error:
             raise ChangedError(f"{body['kind']} {meta['name']}") from error
+        self._outdated.discard((body["kind"], meta["name"]))
         return self._remember(changed)
 
     async def delete(self, body: Mapping[str, Any], *, force: bool = False) -> None:

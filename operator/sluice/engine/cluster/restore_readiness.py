@@ -14,7 +14,7 @@ from sluice.plan.cluster.listeners import choose_worker_listener
 from sluice.plan.cluster.restart_gate import NodeHealth
 from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.upgrade.steps import DeferRestarts
-from sluice.plan.text import name_items
+from sluice.plan.text import join_some, name_items
 
 
 def assess_restore_readiness(cluster: Cluster, objects: ClusterObjects, report: ClusterReport) -> RestoreReadiness:
@@ -22,7 +22,7 @@ def assess_restore_readiness(cluster: Cluster, objects: ClusterObjects, report: 
     if assess_own_readiness(cluster, report).is_ready:
         return RestoreReadiness()
     of_kafka = list(_list_kafka_obstacles(cluster, report))
-    of_clients = [*_list_route_obstacles(cluster, objects, report), *_list_credential_obstacles(report)]
+    of_clients = [*_list_route_obstacles(cluster, objects, report), *_list_credential_obstacles(objects, report)]
     can_copy = not of_kafka and _has_services_for_workers(cluster, objects, report)
     return RestoreReadiness(can_copy, [*of_kafka, *of_clients])
 
@@ -41,6 +41,11 @@ def _list_kafka_obstacles(cluster: Cluster, report: ClusterReport) -> Iterator[s
         yield "some of the brokers in the spec haven't been created"
     if report.decided.makes_progress:
         yield "nodes are being restarted"
+    # Until then, brokers may advertise old addresses, or use other ways to authenticate.
+    elif report.decided.view.stale and not isinstance(report.decided.step, DeferRestarts):
+        yield "some nodes don't run with the current spec yet"
+    if pinned := [node.name for node in report.decided.view.running if node.is_pinned]:
+        yield f"{join_some(pinned)} wouldn't come back from a restart with all data"
     if kafka.problems:
         yield "Kafka hasn't applied all of the spec"
     if any(problem.reason is Reason.NOT_ENCRYPTED for problem in report.observed.problems):
@@ -81,15 +86,15 @@ def _list_route_obstacles(cluster: Cluster, objects: ClusterObjects, report: Clu
     # A missing policy keeps nobody out, but an old one may.
     if objects.is_outdated("NetworkPolicy", policy := names.network_policy(cluster.name)):
         yield f"NetworkPolicy {policy} is out of date"
-    # Until then, brokers may advertise old addresses, or use other ways to authenticate.
-    if report.decided.view.stale and not isinstance(report.decided.step, DeferRestarts):
-        yield "some nodes don't run with the current spec yet"
 
 
-def _list_credential_obstacles(report: ClusterReport) -> Iterator[str]:
+def _list_credential_obstacles(objects: ClusterObjects, report: ClusterReport) -> Iterator[str]:
     """Reasons why clients and brokers might not accept each other."""
     observed = report.observed
     if not observed.has_authorities or observed.keys.problems:
         yield "a CA or a certificate has a problem"
+    secrets = [names.listeners_secret(node.name) for node in observed.desired.nodes]
+    if outdated := [name for name in secrets if objects.is_outdated("Secret", name)]:
+        yield f"{name_items('Secret', outdated, 'are')} out of date"
     if any(problem.reason is Reason.TOKEN_KEYS_MISSING for problem in observed.problems):
         yield "a listener refuses all tokens"

@@ -51,13 +51,17 @@ def report_standby(
     elif promotion.is_own_request(seen.handover, record):
         state = StandbyState.SWITCHING_OVER
     unfilled = [promotion.describe_filling(progress)] if progress.filling else []
+    of_switchover = list(blockers.of_switchover)
+    is_cancelled = record.promotion is not None and seen.handover.cancelled == record.promotion.request.id
+    if is_cancelled and decision.action is PromotionAction.BLOCK:
+        of_switchover.append(decision.message)
     status = standby_status.update_standby(
         standby_status.describe_standby(record, seen.positions, state),
         complete_until=seen.complete_until,
         delay_seconds=standby_status.measure_delay_seconds(seen.complete_until, now),
         groups_time=seen.groups_time,
         filling=filling[:MOST_LISTED] or None,
-        switchover_blockers=blockers.of_switchover or None,
+        switchover_blockers=of_switchover or None,
         failover_blockers=[*blockers.problems, *unfilled] or None,
         stop_clients_because=(primary and primary.stop_clients_because) or None,
     )

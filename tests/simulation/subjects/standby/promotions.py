@@ -87,7 +87,7 @@ class Promotions(Subject):
             self._request_switchover()
             self._await_steps(step)
             if side == "primary":
-                self._cancel_on_primary()
+                self.cancel_on_primary()
             self.write_request(None)
             self._interrupt("primary", writes and "kill operator", writes)
             simulation.wait(10)
@@ -247,7 +247,7 @@ class Promotions(Subject):
         if not standby.region.edit(CLUSTER, {"restoreFrom": {"promote": request and request | fields}}):
             self.simulation.violate("a valid request is accepted", self.simulation.notices[-1])
 
-    def _cancel_on_primary(self):
+    def cancel_on_primary(self):
         sites, primary = self._sites, self._sites.primary
         self.simulation.outages.lose(side="standby", part="region", then=8)
         if request := self._read_handover().get("id"):
