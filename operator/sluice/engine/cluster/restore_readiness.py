@@ -1,4 +1,4 @@
-"""Which of a cluster's problems delay its restore or its switchover. Every other problem delays neither."""
+"""The problems of a cluster that delay its restore or its switchover. Every other problem delays neither."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ _BACKOFF_LIMIT: Final = 20
 
 @dataclass(frozen=True)
 class RestoreReadiness:
-    """What the state of a cluster's nodes allows its restore or standby to do. By default, nothing has to wait.
+    """The steps of a restore or a standby that the state of the nodes allows. By default, nothing has to wait.
 
     Attributes:
         can_copy: all brokers run as the spec asks, and workers can reach them.

@@ -65,6 +65,10 @@ class Outages(Subject):
         self._failed_in = {}
         """By node: the number of the latest reconciliation that had begun when the node failed, or was evicted."""
         self._evicted = set()
+        self._lost = set()
+        """The nodes that have lost their machine, and haven't opened their logs since."""
+        self._returned_in = {}
+        """By node: the number of the latest reconciliation that had begun when such a node opened its logs."""
         self._blocked_since = None
         self.list_pinned = list
         """Lists the nodes that wouldn't come back from an eviction with their data."""
@@ -76,6 +80,7 @@ class Outages(Subject):
         cluster.before_request.append(self._continue_drain)
         cluster.after_reconciliation.append(self._check_drains)
         cluster.nodes.on_stop += [self._check_stop, self._note_restart]
+        cluster.nodes.on_change.append(self._note_return)
 
     # Drains
 
@@ -227,6 +232,7 @@ class Outages(Subject):
         for process in self._nodes.processes.values():
             if process.machine in machines:
                 self._failed_in[process.id] = self._cluster.begun
+                self._lost.add(process.id)
         for machine in machines:
             self._nodes.lose_machine(machine, is_deleted=is_deleted)
         self.end_after(time, restore)
@@ -253,6 +259,11 @@ class Outages(Subject):
 
     # Checks
 
+    def _note_return(self, process):
+        if process.id in self._lost and process.state in (State.RECOVERING, State.SERVING):
+            self._lost.remove(process.id)
+            self._returned_in[process.id] = self._cluster.begun
+
     def _check_stop(self, process):
         """A node is told to stop: by Sluice, or by an eviction that Sluice's budget allows."""
         cluster, kafka = self._cluster, self.simulation.kafka
@@ -263,7 +274,9 @@ class Outages(Subject):
             return
         who = f"an eviction of {process.name}" if self.is_evicting else f"Sluice's stop of {process.name}"
         unforeseen = self._list_unforeseen()
-        if self.is_evicting and process.state is State.RECOVERING and process.id not in unforeseen:
+        # A node without a machine may be evicted, and Sluice needs a reconciliation to see that it is back.
+        is_state_known = process.id not in unforeseen and self._returned_in.get(process.id, -1) < cluster.finished
+        if self.is_evicting and process.state is State.RECOVERING and is_state_known:
             cluster.report("a broker that recovers its logs is left alone", f"{who} is granted")
         going = {one.id for one in self._nodes.processes.values() if one.is_stopping} - unforeseen | {process.id}
         others = self._describe_circumstances(process)
