@@ -22,7 +22,6 @@ from tests.simulation.coverage.pairs import list_pairs
 RESULTS: Final = ROOT / "bench" / "results" / "simulation.json"
 AT_LEAST: Final = {
     "histories": 10_000,
-    "histories_since_last_find": 3000,
     "fields_drawn": 0.8,
     "feature_pairs_met": 0.9,
     "findings_rediscovered": 25,
@@ -45,7 +44,6 @@ def _list_figures(total: Mapping[str, Any]) -> dict[str, float]:
     pairs = list_pairs()
     return {
         "histories": total["histories"],
-        "histories_since_last_find": histories.count_since_last_find(total),
         "violations": histories.count_violations(total),
         "feature_pairs_met": round(1 - len(total.get("pairs_never_met", pairs)) / len(pairs), 3),
     }

@@ -1,9 +1,8 @@
-"""Many drawn histories on all cores. Each run continues behind the seeds of earlier runs, and adds to their count."""
+"""A fixed number of histories with new seeds, on all cores. The seeds that have failed before run again first."""
 
 from __future__ import annotations
 
 import argparse
-import hashlib
 import json
 import os
 import subprocess
@@ -22,7 +21,7 @@ _BLIND_SPOTS: Final = ("fields_never_set", "enum_values_never_set", "pairs_never
 
 def add_arguments(parser: argparse._ArgumentGroup, histories: int) -> None:
     """Add the flags of `HistorySeries.extend`."""
-    parser.add_argument("--histories", type=int, default=histories, help="how many to add in this run")
+    parser.add_argument("--histories", type=int, default=histories, help="how many new seeds to draw")
     parser.add_argument("--minutes", type=float, default=float("inf"), help="begin no more histories after this time")
     parser.add_argument("--processes", type=int, default=os.cpu_count(), help="how many draw histories at once")
     parser.add_argument("--anew", action="store_true", help="count from 0; the seeds are new all the same")
@@ -48,60 +47,64 @@ class HistorySeries:
     """Of ``python -m tests.simulation``."""
 
     def read_total(self, options: argparse.Namespace) -> dict[str, Any]:
-        """The counts and violations that earlier runs have stored."""
+        """The counts and failures that earlier runs have stored."""
         stored = json.loads(options.output.read_text()) if options.output.exists() else {}
-        total = {"next_seed": self.first_seed, "histories": 0, "cpu_seconds": 0, "ever_failed": [], "violations": {}}
+        total: dict[str, Any] = {"next_seed": self.first_seed, "histories": 0, "cpu_seconds": 0, "ever_failed": []}
         total |= stored.get(PART, {}).get("measured", {})
-        return total | {"histories": 0, "cpu_seconds": 0} if options.anew else total
+        if options.anew:
+            total |= {"histories": 0, "cpu_seconds": 0, "first_violations": {}}
+        return total
 
     def extend(self, total: dict[str, Any], options: argparse.Namespace) -> Iterator[None]:
         """Add histories to ``total``. It yields whenever ``total`` should be stored, so a run can be interrupted.
 
-        If the sources have changed, each seed that ever failed runs again, so ``violations`` has what fails now.
+        ``first_violations`` has the new seeds that failed, by check. ``violations`` has the seeds that still fail.
         """
-        if total.get("sources") != (sources := _hash_sources()):
-            total |= {"sources": sources, "first_seed_of_sources": total["next_seed"], "violations": {}}
-            for name in _BLIND_SPOTS:
-                total.pop(name, None)
-            if total["ever_failed"]:
-                _note_violations(total, self._draw(total["ever_failed"]))
-        seeds = range(total["next_seed"], total["next_seed"] + options.histories)
+        total["violations"] = {}
+        if total["ever_failed"]:
+            _add_violations(total["violations"], self._draw(total["ever_failed"]))
+        blind_spots: dict[str, list[str]] = {}
+        for result in self._draw_new(total["next_seed"], options):
+            total["next_seed"] += result["histories"]
+            total["histories"] += result["histories"]
+            total["cpu_seconds"] += round(result["cpu_seconds"])
+            _add_violations(total["violations"], result)
+            _add_violations(total.setdefault("first_violations", {}), result)
+            total["ever_failed"] += _list_failed_seeds(result)
+            for name in result.keys() & _BLIND_SPOTS:
+                blind_spots[name] = sorted(set(result[name]).intersection(blind_spots.get(name, result[name])))
+            total |= blind_spots
+            yield
+
+    def _draw_new(self, first_seed: int, options: argparse.Namespace) -> Iterator[Any]:
+        seeds = range(first_seed, first_seed + options.histories)
         pieces = [seeds[at : at + self.seeds_per_process] for at in range(0, len(seeds), self.seeds_per_process)]
         end = time.monotonic() + 60 * options.minutes
+
+        def draw_in_time(piece: Sequence[int]) -> Any:
+            return self._draw(piece) if time.monotonic() < end else None
+
         with ThreadPoolExecutor(options.processes) as pool:
-            for result in filter(None, pool.map(lambda piece: time.monotonic() < end and self._draw(piece), pieces)):
-                total["next_seed"] += result["histories"]
-                total["histories"] += result["histories"]
-                total["cpu_seconds"] += round(result["cpu_seconds"])
-                _note_violations(total, result)
-                for name in result.keys() & _BLIND_SPOTS:
-                    total[name] = sorted(set(result[name]).intersection(total.get(name, result[name])))
-                yield
+            yield from filter(None, pool.map(draw_in_time, pieces))
 
     def _draw(self, seeds: Sequence[int]) -> Any:
-        return run_module("tests.simulation", ["--json", *self.arguments, "--seed", *seeds])
+        result = run_module("tests.simulation", ["--json", *self.arguments, "--seed", *seeds])
+        for check, failed in result["violations"].items():
+            print(f"{check}: {' '.join(failed)}", flush=True)
+        return result
 
 
 def count_violations(total: Mapping[str, Any]) -> int:
-    """The histories that break a promise on the present sources."""
+    """The histories that broke a promise in the latest run."""
     return sum(map(len, total["violations"].values()))
 
 
-def count_since_last_find(total: Mapping[str, Any]) -> int:
-    """The latest histories that ran on the same sources, and of which none broke a promise."""
-    first = max([total["first_seed_of_sources"], *(seed + 1 for seed in total["ever_failed"])])
-    return int(min(total["histories"], total["next_seed"] - first))
-
-
-def _hash_sources() -> str:
-    """A digest of the package and the simulation. The measures in ``coverage`` only watch a history."""
-    paths = sorted(path for folder in ("operator", "tests/simulation") for path in (ROOT / folder).rglob("*.py"))
-    sources = (path.read_bytes() for path in paths if path.parent.name != "coverage")
-    return hashlib.sha256(b"".join(sources)).hexdigest()[:16]
-
-
-def _note_violations(total: dict[str, Any], result: Mapping[str, Any]) -> None:
+def _add_violations(violations: dict[str, list[str]], result: Mapping[str, Any]) -> None:
     for check, failed in result["violations"].items():
-        total["violations"].setdefault(check, []).extend(failed)
-        total["ever_failed"] = sorted({*total["ever_failed"], *(int(name.partition(":")[2]) for name in failed)})
-        print(f"{check}: {' '.join(failed)}", flush=True)
+        violations.setdefault(check, []).extend(failed)
+
+
+def _list_failed_seeds(result: Mapping[str, Any]) -> list[int]:
+    """A result names each history as ``theme:seed``."""
+    names = [name for failed in result["violations"].values() for name in failed]
+    return sorted(int(name.partition(":")[2]) for name in names)

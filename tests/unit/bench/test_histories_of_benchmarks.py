@@ -1,6 +1,7 @@
 """The benchmarks of drawn histories: their seeds, their counts, and their run on the former release."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,28 +13,55 @@ from tests.simulation.coverage.pairs import list_pairs
 FIRST = 2_000_001
 
 
-def test_each_run_draws_new_seeds_and_repeats_those_that_failed_once_the_sources_change(tmp_path, monkeypatch):
-    drawn, failing, file = [], {FIRST + 1}, tmp_path / "simulation.json"
+@pytest.fixture
+def bench(tmp_path, monkeypatch):
+    """The benchmark, in which the seeds in ``failing`` break a promise."""
+    file = tmp_path / "simulation.json"
 
     def draw(_, seeds):
-        drawn.extend(seeds)
-        failed = [f"topics:{seed}" for seed in seeds if seed in failing]
+        bench.drawn.extend(seed - FIRST for seed in seeds)
+        failed = [f"topics:{seed}" for seed in seeds if seed in bench.failing]
         violations = {"a promise": failed} if failed else {}
         never_met = ["left out by all", f"left out by {seeds[0]}"]
         return {"histories": len(seeds), "cpu_seconds": 1, "violations": violations, "pairs_never_met": never_met}
 
-    def run(*arguments):
-        main(["--only", "histories", "--histories", "3", "--output", str(file), *arguments])
-        figures = json.loads(file.read_text())["figures"]
-        return figures["histories"], figures["histories_since_last_find"], figures["violations"]
+    def run(count, *arguments):
+        main(["--only", "histories", "--histories", str(count), "--output", str(file), *arguments])
+        stored = json.loads(file.read_text())
+        return stored["figures"], stored["histories"]["measured"]
 
+    bench = SimpleNamespace(drawn=[], failing=set(), run=run)
     monkeypatch.setattr(histories.HistorySeries, "_draw", draw)
-    assert [run(), run()] == [(3, 1, 1), (6, 4, 1)]
-    assert json.loads(file.read_text())["figures"]["feature_pairs_met"] == round(1 - 1 / len(list_pairs()), 3)
-    failing.clear()
-    monkeypatch.setattr(histories, "_hash_sources", lambda: "mended")
-    assert [run(), run("--anew")] == [(9, 3, 0), (3, 3, 0)]
-    assert [seed - FIRST for seed in drawn] == [0, 1, 2, 3, 4, 5, 1, 6, 7, 8, 9, 10, 11]
+    return bench
+
+
+def test_a_failed_seed_is_repeated_until_it_passes_and_its_first_failure_stays_on_record(bench):
+    failure = {"a promise": [f"topics:{FIRST + 1}"]}
+    bench.failing.add(FIRST + 1)
+    bench.run(3)
+    figures, measured = bench.run(0)
+    assert (figures["histories"], figures["violations"], measured["first_violations"]) == (3, 1, failure)
+    bench.failing.clear()
+    figures, measured = bench.run(0)
+    assert (figures["histories"], figures["violations"], measured["first_violations"]) == (3, 0, failure)
+    assert bench.drawn == [0, 1, 2, 1, 1]
+
+
+def test_a_new_count_draws_new_seeds_and_still_reports_an_earlier_seed_that_fails(bench):
+    bench.failing.add(FIRST)
+    bench.run(2)
+    assert bench.run(2)[0]["histories"] == 4
+    figures, measured = bench.run(2, "--anew")
+    assert (figures["histories"], figures["violations"], measured["first_violations"]) == (2, 1, {})
+    assert bench.drawn == [0, 1, 0, 2, 3, 0, 4, 5]
+
+
+def test_blind_spots_are_those_that_all_of_the_latest_new_seeds_have(bench):
+    figures, _ = bench.run(200)
+    assert figures["feature_pairs_met"] == round(1 - 1 / len(list_pairs()), 3)
+    bench.run(1)
+    _, measured = bench.run(0)
+    assert measured["pairs_never_met"] == [f"left out by {FIRST + 200}", "left out by all"]
 
 
 @pytest.mark.skipif(not is_known(rediscovery.RELEASE_0_3), reason="a shallow clone lacks the release")
