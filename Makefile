@@ -14,7 +14,7 @@ export SLUICE_BEGUN := $(or $(SLUICE_BEGUN),$(shell date +%s))
 
 .DEFAULT_GOAL := help
 .PHONY: help setup venv check unit binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
-	demo-switchover e2e test bench docs picture lock generate clean clean-cache
+	demo-switchover e2e test suites bench docs picture lock generate clean clean-cache
 
 help: ## This list
 	@grep -E '^[a-z0-9%-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-15s %s\n", $$1, $$2 }'
@@ -37,8 +37,12 @@ demo-down: venv ## Remove everything that the demos made
 test: setup ## check, and every kind once with real servers, in 25 minutes (KEEP=1: the local Kubernetes stays)
 	@$(PYTHON) -m hack.run_suites core
 
-test-%: setup ## The other tests of a subject (hack/suites.py), such as test-replay or test-keys; test-all: every test
+test-%: setup ## The other tests of a subject (hack/suites.py), such as test-replay, or a part, such as test-replay-workers; test-all: every test
 	@$(PYTHON) -m hack.run_suites $*
+
+# Without the Python environment, whose setup would print more than the list.
+suites: ## The names of all suites as JSON, for the jobs of the hosted workflow
+	@python3 -m hack.suites
 
 check: venv ## Static checks and the quick unit tests (the inner loop)
 	$(VENV)/bin/ruff format --check -q .

@@ -1,59 +1,80 @@
-"""The part of ``.ci/run`` after ``make test``: the simulation, then as many suites as fit, recent changes first.
+"""The rest of ``.ci/run`` after ``make test``: the simulation, then parts of the other suites in a random order.
 
-``python -m hack.ci CODE``, with the exit code of ``make test``. Runs remember nothing: the history decides.
+``python -m hack.ci CODE``, with the exit code of ``make test``. Runs remember nothing: the commit decides the order.
 """
 
 from __future__ import annotations
 
+import random
 import subprocess
 import sys
-from collections.abc import Collection
-from pathlib import Path
+from collections.abc import Sequence
 from typing import Final
 
 from hack.cache import ROOT
 from hack.phases import Result
-from hack.run_suites import SuiteRun, minutes_since_start, run_suites
-from hack.suites import CORE, SIMULATION, SUITES, Suite
+from hack.run_suites import CLEANUP, SuiteRun, minutes_since_start, run_suites
+from hack.suites import CORE, PART_MINUTES, PARTS, SIMULATION, Suite
 
-LIMIT_MINUTES: Final = 60
-"""No suite begins that would end later."""
-_DAY_SECONDS: Final = 86_400
-
-
-def recent_changes(tree: Path) -> tuple[int, set[str]]:
-    """The hash of the last commit, and the files that were changed in the day up to it."""
-
-    def log(*options: str) -> str:
-        command = ["git", "-c", "core.quotePath=false", "log", *options]
-        return subprocess.run(command, cwd=tree, stdout=subprocess.PIPE, text=True, check=True).stdout
-
-    commit, committed = log("-1", "--format=%H %ct").split()
-    # A merge brings what its branch has changed, however long ago.
-    changes = ("--name-only", "--no-renames", "--first-parent", "-m", "--format=")
-    return int(commit, 16), set(filter(None, log(f"--since=@{int(committed) - _DAY_SECONDS}", *changes).splitlines()))
+END_MINUTE: Final = 72
+"""A part starts only if it should finish by this minute. ``.ci/run`` sets the later minute at which it is stopped."""
 
 
-def order_suites(turn: int, changed: Collection[str]) -> list[Suite]:
-    """Suites that the changes concern, then the others. Both begin at the place ``turn``: none is always the last."""
-    first = turn % len(SUITES)
-    return sorted((*SUITES[first:], *SUITES[:first]), key=lambda suite: not suite.concerns(changed))
+def read_commit() -> str:
+    """The hash of the commit that is checked out."""
+    command = ["git", "rev-parse", "HEAD"]
+    return subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+
+
+def shuffle_parts(commit: str) -> list[Suite]:
+    """All parts, in an order that depends only on the commit."""
+    parts = list(PARTS)
+    random.Random(commit).shuffle(parts)  # noqa: S311
+    return parts
+
+
+def print_summary(suites: Sequence[Suite], runs: Sequence[SuiteRun], minutes: float) -> None:
+    """Print the last lines of a run, which list each suite or part exactly once."""
+    passed = []
+    failed = []
+    not_run = []
+    for run in runs:
+        duration = f"stopped after {run.minutes:.1f} min" if run.stopped else f"{run.minutes:.1f} min"
+        entry = f"{run.name} ({duration})"
+        if _fails_ci(run):
+            failed.append(entry)
+        elif run.stopped:
+            not_run.append(entry)
+        elif run.name != CLEANUP:
+            passed.append(entry)
+    started = {run.name for run in runs}
+    not_run += [suite.name for suite in suites if suite.name not in started]
+    print(f"\n── CI, after {minutes:.1f} minutes (to run one of these: make test-<name>) ".ljust(81, "─"))
+    for title, entries in (("passed:", passed), ("failed:", failed), ("not run:", not_run)):
+        print(f"{title:<9}{', '.join(entries) or 'none'}")
+
+
+def _fails_ci(run: SuiteRun) -> bool:
+    """Tests may run out of time, but the local Kubernetes has to be removed."""
+    return run.failed or (run.stopped and run.name == CLEANUP)
 
 
 def main(code_of_test: int) -> int:
-    """Run them; 0 if ``make test`` and all that ran have passed."""
+    """Run them; 0 if ``make test`` has passed, and no other test has failed."""
     clock = minutes_since_start()
     core = SuiteRun(CORE.name, clock(), [Result("test", clock() * 60, code_of_test, [])])
-    suites = [SIMULATION, *order_suites(*recent_changes(ROOT))]
-    print(f"\nci: suites in this order, as far as they end by minute {LIMIT_MINUTES}:", *(one.name for one in suites))
-    runs = [core, *run_suites(suites, lambda suite: clock() + suite.minutes <= LIMIT_MINUTES)]
-    ran = {run.name for run in runs}
-    print(f"\n── CI, after {clock():.1f} minutes ".ljust(81, "─"))
-    for title, passed in (("passed:", True), ("failed:", False)):
-        named = [f"{run.name} ({run.minutes:.1f} min)" for run in runs if run.passed is passed]
-        print(f"{title:<10}{', '.join(named) or 'none'}")
-    print(f"left out: {', '.join(suite.name for suite in suites if suite.name not in ran) or 'none'}")
-    return int(not all(run.passed for run in runs))
+    parts = shuffle_parts(read_commit())
+    print(f"\nci: the simulation, then these parts while they should finish by minute {END_MINUTE}:")
+    print(*(part.name for part in parts), flush=True)
+
+    def may_begin(suite: Suite) -> bool:
+        # Every part is given the same time. With an estimate for each, a slow computer would run only the short ones.
+        return suite is SIMULATION or clock() + PART_MINUTES <= END_MINUTE
+
+    suites = [SIMULATION, *parts]
+    runs = [core, *run_suites(suites, may_begin)]
+    print_summary(suites, runs, clock())
+    return 1 if any(_fails_ci(run) for run in runs) else 0
 
 
 if __name__ == "__main__":

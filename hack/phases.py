@@ -10,15 +10,21 @@ import sys
 import threading
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 from hack.cache import ROOT
+from hack.process_tree import ProcessTree
 
 LOGS: Final = ROOT / "artifacts" / "logs"
 CLOSING: Final = re.compile(r"^(=+ )?\d+ (passed|failed|error|skipped|deselected|warning|xfailed|xpassed).* in [\d.]+s")
 FAILURE: Final = re.compile(r"^(FAILED|ERROR) \S+\.py\b")
+FAILING: Final = "FAILING "
+"""The start of the line that ``tests/support/suites.py`` prints as soon as a test fails."""
+GRACE_SECONDS: Final = 60
+"""The time that an interrupted phase gets to clean up."""
 COLOURS: Final = re.compile(r"\x1b\[[0-9;]*m")
 
 
@@ -34,6 +40,8 @@ class Result:
     """pytest's closing lines: one for each failed test, and the totals."""
     cores: float = 0
     """How many of the machine's cores were at work meanwhile, whoever for."""
+    stopped: bool = False
+    """Whether it was stopped at the deadline. The code then shows only whether a test had failed before that."""
 
 
 def log_of(name: str) -> Path:
@@ -49,9 +57,12 @@ class Phase:
         self._prefix = prefix
         self._started = self._ended = time.monotonic()
         self._closing: list[str] = []
+        self._failing: list[str] = []
+        self._tree = ProcessTree()
         self._process = subprocess.Popen(
             ["make", "--no-print-directory", *name.split()],
             cwd=ROOT,
+            env={**os.environ, **self._tree.environment},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -64,17 +75,34 @@ class Phase:
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
-    def wait(self) -> Result:
-        """Wait for its end."""
-        self._reader.join()
-        return Result(self._name, self._ended - self._started, self._process.wait(), self._closing)
+    def wait(self, deadline: float | None) -> None:
+        """Wait for its end, but not beyond ``deadline``, which is in seconds since the epoch."""
+        self._reader.join(None if deadline is None else max(0, deadline - time.time()))
+
+    def finish(self) -> Result:
+        """Return its result. If it is still running, stop it first, and kill everything that it has started."""
+        if not self._reader.is_alive():
+            return Result(self._name, self._ended - self._started, self._process.wait(), self._closing)
+        # The interruption itself can make tests fail, so only what is known before it counts.
+        failing = list(self._failing)
+        code = self._process.poll()
+        print(f"\nThe time is up: stopping `make {self._name}`.", flush=True)
+        self._tree.find()
+        self.stop()
+        if left := self._tree.kill():
+            print(f"These processes of `make {self._name}` couldn't be killed:", *left, flush=True)
+        self._reader.join(5)
+        seconds = time.monotonic() - self._started
+        if code is not None:  # make had finished, and a process that it left behind kept the output open
+            return Result(self._name, seconds, code, self._closing)
+        return Result(self._name, seconds, 1 if failing else 0, failing, stopped=True)
 
     def stop(self) -> None:
         """Interrupt all that it runs, as Ctrl-C does, so that fixtures clean up; kill it if that takes too long."""
         if self._process.poll() is None:
             os.killpg(self._process.pid, signal.SIGINT)
             try:
-                self._process.wait(60)
+                self._process.wait(GRACE_SECONDS)
             except subprocess.TimeoutExpired:
                 os.killpg(self._process.pid, signal.SIGKILL)
 
@@ -83,10 +111,12 @@ class Phase:
             for line in self._process.stdout or ():
                 sys.stdout.write(self._prefix + line)
                 sys.stdout.flush()
-                log.write(line)
                 # The end of the output may be all that remains of a run on another machine.
                 if CLOSING.match(bare := COLOURS.sub("", line).rstrip()) or FAILURE.match(bare):
                     self._closing.append(bare)
+                elif bare.startswith(FAILING):
+                    self._failing.append(bare)
+                log.write(line)
         self._ended = time.monotonic()
 
 
@@ -96,8 +126,8 @@ def cpu_seconds() -> float:
     return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")
 
 
-def run_phases(names: Sequence[str]) -> list[Result]:
-    """Run phases side by side, each to its end."""
+def run_phases(names: Sequence[str], deadline: float | None = None) -> list[Result]:
+    """Run phases side by side, each to its end or until ``deadline``, which is in seconds since the epoch."""
     LOGS.mkdir(parents=True, exist_ok=True)
     print(f"\n── {' and '.join(names)} ".ljust(81, "─"), flush=True)
     targets = {name: name.split()[0] for name in names}
@@ -106,7 +136,10 @@ def run_phases(names: Sequence[str]) -> list[Result]:
     begun, used = time.monotonic(), cpu_seconds()
     try:
         running.extend(Phase(name, f"{targets[name]:<{width}} │ " if len(names) > 1 else "") for name in names)
-        results = [phase.wait() for phase in running]
+        for phase in running:
+            phase.wait(deadline)
+        with ThreadPoolExecutor() as pool:  # so that late phases clean up at the same time
+            results = list(pool.map(Phase.finish, running))
         cores = (cpu_seconds() - used) / (time.monotonic() - begun)
         return [replace(result, cores=cores) for result in results]
     except BaseException:
@@ -118,10 +151,12 @@ def run_phases(names: Sequence[str]) -> list[Result]:
 def report(results: Sequence[Result]) -> None:
     """Print where the time went, and what pytest said."""
     print("\n── where the time went " + "─" * 57)
-    print(f"{'phase':<32}{'seconds':>9}{f'of {os.cpu_count()} cores':>13}  result")
+    print(f"{'phase':<40}{'seconds':>9}{f'of {os.cpu_count()} cores':>13}  result")
     for result in results:
         how = "ok" if result.code == 0 else f"FAILED ({result.code})"
-        print(f"{result.name:<32}{result.seconds:>9.1f}{result.cores:>13.1f}  {how}")
+        if result.stopped:
+            how = "stopped" if result.code == 0 else "FAILED, then stopped"
+        print(f"{result.name:<40}{result.seconds:>9.1f}{result.cores:>13.1f}  {how}")
     for result in results:
         if result.code != 0:
             print(f"\n`make {result.name}` failed. All it said: {os.path.relpath(log_of(result.name), ROOT)}")

@@ -1,45 +1,55 @@
-"""The table of the suites: which tests each has, which sources it is about, and how long it takes."""
+"""The table of the suites, their parts and their tests. ``python -m hack.suites`` prints the suites' names as JSON.
+
+A hosted workflow reads those names before it has installed anything, so this file imports only the standard library.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import json
+from collections.abc import Mapping
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
 from typing import Final
 
 LEVELS: Final = {"integration": "tests/integration/", "e2e": "e2e/"}
 """Folders of the tests that need servers, by the target of the Makefile that runs them."""
-BUDGET_MINUTES: Final = {"test": 25, "test-all": 100}
-"""On two cores; ``make test`` with empty caches."""
+BUDGET_MINUTES: Final = 25
+"""The limit for ``make test`` on two cores, with empty caches."""
+PART_MINUTES: Final = 10
+"""The time that a part should take on two slow cores. Split a suite or a part that takes much longer."""
 
 
 @dataclass(frozen=True)
 class Suite:
-    """Tests of one subject.
+    """The tests of one subject, or a part of them.
 
     Attributes:
-        minutes: on two cores, after ``make test``; ``docs/development/testing.md`` says how they were measured.
-        tests: folders, files, or ``file::function``. A test belongs to the suite that names it most closely.
-        sources: patterns of the files that it is about. They decide which suites CI runs first.
+        tests: folders, files, or ``file::function``. A test belongs to the entry that matches it most closely.
+        parts: the pieces in which ``.ci/run`` runs a long suite. Together they contain each of its tests once.
     """
 
     name: str
-    minutes: float
     tests: tuple[str, ...]
-    sources: tuple[str, ...]
+    parts: tuple[Suite, ...] = ()
 
     @property
     def levels(self) -> list[str]:
         """Those of ``LEVELS`` at which it has tests."""
         return [level for level, folder in LEVELS.items() if any(name.startswith(folder) for name in self.tests)]
 
-    def concerns(self, files: Collection[str]) -> bool:
-        """Whether one of these files is a source of it, or has tests of it."""
-        return any(self.may_have(file) or any(fnmatchcase(file, one) for one in self.sources) for file in files)
+    def has(self, test: str) -> bool:
+        """Whether a test belongs to it; ``test`` is an id of pytest's, or a file."""
+        matching = [name for suite in EVERY_SUITE for name in suite.tests if names_test(name, test)]
+        return max(matching, key=len, default=None) in self.tests
 
     def may_have(self, file: str) -> bool:
         """Whether it names the file, a folder above it, or a test in it, and no other suite takes the whole file."""
-        return suite_of(file) is self or any(name.startswith(f"{file}::") for name in self.tests)
+        return self.has(file) or any(name.startswith(f"{file}::") for name in self.tests)
+
+
+def _in_parts(name: str, tests_by_part: Mapping[str, tuple[str, ...]]) -> Suite:
+    """A long suite. Keep tests that share an expensive fixture in one part, or each part has to start that fixture."""
+    parts = tuple(Suite(f"{name}-{part}", tests) for part, tests in tests_by_part.items())
+    return Suite(name, tuple(test for part in parts for test in part.tests), parts)
 
 
 def _integration(*names: str) -> tuple[str, ...]:
@@ -50,13 +60,8 @@ def _scenarios(*names: str) -> tuple[str, ...]:
     return tuple(f"e2e/{name}" for name in names)
 
 
-def _package(*patterns: str) -> tuple[str, ...]:
-    return tuple(f"operator/sluice/{pattern}" for pattern in patterns)
-
-
 CORE: Final = Suite(
     "core",
-    minutes=22,
     tests=(
         "tests/unit/",
         "tests/unit/simulation/test_coverage.py",
@@ -83,13 +88,11 @@ CORE: Final = Suite(
             "test_rolling.py::test_a_static_configuration_rolls_node_by_node_under_load_and_no_client_notices",
         ),
     ),
-    sources=(),
 )
-"""``make test``: every kind once. Its minutes are with empty caches."""
+"""``make test``: every kind once."""
 
 SIMULATION: Final = Suite(
     "simulation",
-    minutes=10,
     tests=(
         "tests/unit/archive/test_catalog_model.py",
         "tests/unit/bench/test_histories_of_benchmarks.py",
@@ -98,44 +101,34 @@ SIMULATION: Final = Suite(
         "tests/unit/worker/standby/",
         "tests/unit/worker/test_faults.py",
     ),
-    sources=(),
 )
 """The unit tests that run reconcilers and workers against test doubles. Any change may break them, so CI always runs
 them. They take two thirds of the unit tests' time, which is too long for ``make check``."""
 
 SUITES: Final = (
-    Suite(
+    _in_parts(
         "replay",
-        minutes=22,
-        tests=(
-            *_integration(
+        {
+            "jobs": _integration(
                 "guides/",
                 "replay/",
                 "replay/test_job.py::test_an_operator_killed_after_each_single_effect_goes_on_where_it_was",
-                "worker/",
             ),
-            *_scenarios(
+            "workers": _integration("worker/"),
+            "scenarios": _scenarios(
                 "test_replay.py",
                 "test_replay_approval.py",
                 "test_replay_control.py",
                 "test_replay_rewind.py",
                 "test_replay_shop.py",
             ),
-        ),
-        sources=(
-            *_package("*replay*", "*worker*", "*approval*", "*/topic_policies.py", "journal/*", "*schema/*", "cel/*"),
-            *_package("kafka/wire/*", "kafka/record*"),
-            "*/support/replay*",
-            "*/support/redrive*",
-            *("examples/replay-safe-consumer/*", "docs/guides/replay-safe-consumers.md", "docs/guides/incident.md"),
-        ),
+        },
     ),
-    Suite(
+    _in_parts(
         "cluster",
-        minutes=21,
-        tests=(
-            *_integration(
-                "cluster/",
+        {
+            "reconciler": _integration("cluster/"),
+            "clients": _integration(
                 "doubles/",
                 "kafka_client/",
                 "probe/",
@@ -143,43 +136,35 @@ SUITES: Final = (
                 "topic/test_topics.py::test_a_thousand_topics_take_a_handful_of_requests",
                 "topic/test_topics.py::test_replicas_are_raised_and_lowered_and_the_object_says_that_it_is_on_its_way",
             ),
-            *_scenarios(
-                "test_controllers.py",
+            "restarts": _scenarios(
                 "test_idempotence.py",
                 "test_identity.py",
                 "test_lost_namespace.py",
-                "test_nodes.py",
                 "test_rolling.py",
                 "test_runbooks.py",
-                "test_zones.py",
             ),
-        ),
-        sources=(
-            *_package("*/cluster*", "*/topic*", "*/probe*", "plan/replicas/*", "manifests/*"),
-            *("operator/sluice/kafka/admin/*", "docs/runbooks/*", "examples/quickstart/*"),
-            *("tests/simulation/kafka/*", "tests/simulation/kubernetes/*"),
-        ),
+            "nodes": _scenarios("test_controllers.py", "test_nodes.py", "test_zones.py"),
+        },
     ),
-    Suite(
+    _in_parts(
         "upgrade",
-        minutes=28,
-        tests=(
-            *_integration("cluster/test_upgrade.py", "cluster/test_log_recovery.py"),
-            *_scenarios("test_releases.py", "test_upgrade.py"),
-        ),
-        sources=(
-            *_package(
-                "*upgrade*", "*/restart_gate.py", "*/pod_health.py", "*/log_recovery.py", "manifests/*", "versions.py"
+        {
+            "kafka": (
+                *_integration("cluster/test_upgrade.py", "cluster/test_log_recovery.py"),
+                *_scenarios("test_upgrade.py"),
             ),
-            "crds/*",
-            "helm/*",
-        ),
+            # One fixture builds the images of the first three releases.
+            "releases": _scenarios("test_releases.py"),
+            "standby": _scenarios(
+                "test_releases.py::"
+                "test_the_fourth_releases_standby_keeps_following_and_takes_over_after_the_same_journey"
+            ),
+        },
     ),
-    Suite(
+    _in_parts(
         "failover",
-        minutes=15,
-        tests=(
-            *_integration(
+        {
+            "brokers": _integration(
                 "cluster/test_broker_fencing.py",
                 "cluster/test_leaders.py",
                 "cluster/test_log_levels.py",
@@ -197,133 +182,57 @@ SUITES: Final = (
                 "support/test_supervisor_log_levels.py",
                 "support/test_supervisor_strays.py",
             ),
-            *_scenarios(
+            "scenarios": _scenarios(
                 "test_chaos.py",
                 "test_growing_volume.py",
                 "test_lost_disk.py",
                 "test_lost_machine.py",
                 "test_node_died.py",
             ),
-        ),
-        sources=(
-            *_package("*/failover*", "kafka/broker_fencing.py", "*/stray_*.py", "kafka/supervisors.py"),
-            *_package("*/log_levels.py", "*/volume_growth.py"),
-            "broker_image/*",
-            "e2e/chaos/*",
-        ),
+        },
     ),
-    Suite(
+    _in_parts(
         "install",
-        minutes=22,
-        tests=(
-            *_integration("chart/", "cli/", "crds/test_new_rules.py", "demo/", "external/", "runtime/"),
-            *_scenarios(
-                "test_cluster.py",
-                "test_dashboards.py",
-                "test_outage.py",
-                "test_replicas.py",
-                "test_teardown.py",
-                "test_tutorial.py",
-                "test_unkind.py",
-            ),
-        ),
-        sources=(
-            *_package("engine/runtime/*", "handlers/*", "kube/*", "observability/*", "*doctor*", "*import*"),
-            *(
-                "*/cli/commands.py",
-                "*/external.py",
-                "*/read_only.py",
-                "crds/*",
-                "helm/*",
-                "operator_image/*",
-                "e2e/cluster/*",
-            ),
-            *("pyproject.toml", "requirements.lock", "setup.py", "docs/tutorial.md"),
-        ),
+        {
+            "chart": _integration("chart/", "cli/", "crds/test_new_rules.py", "demo/", "external/", "runtime/"),
+            "operator": _scenarios("test_dashboards.py", "test_outage.py", "test_replicas.py", "test_teardown.py"),
+            "kubernetes": _scenarios("test_cluster.py", "test_tutorial.py", "test_unkind.py"),
+        },
     ),
     Suite(
         "keys",
-        minutes=8,
         tests=(
             *_integration("user/", "cluster/test_certificates_reloaded.py", "cluster/test_company_pki.py"),
             *_integration("cluster/test_logins_turned_on.py"),
             *_scenarios("test_keys.py"),
         ),
-        sources=(
-            *_package("*/user*", "*keys*", "*certificate*", "*pki*", "*token*", "*tenant*"),
-            "broker_image/logins/*",
-        ),
     ),
-    Suite(
-        "retention",
-        minutes=3,
-        tests=_integration("retention/"),
-        sources=_package("*retention*", "*/hold*", "*/window/*", "*erasure*", "*/topic/*", "api/*topic*"),
-    ),
-    Suite(
-        "groups",
-        minutes=4,
-        tests=(*_integration("group/"), *_scenarios("test_groups.py")),
-        sources=_package("*group*", "*backpressure*", "*snapshot*", "engine/runtime/*steps.py"),
-    ),
-    Suite(
-        "archive",
-        minutes=10,
-        tests=(*_integration("archive/"), *_scenarios("test_archive.py", "test_disaster.py")),
-        sources=(
-            *_package("*archive*", "*restore*"),
-            *("*/support/object_store.py", "tests/support/azurite/*", "tests/support/vault.py"),
-            *("demo/*", "examples/disaster/*"),
-        ),
-    ),
-    Suite(
+    Suite("retention", tests=_integration("retention/")),
+    Suite("groups", tests=(*_integration("group/"), *_scenarios("test_groups.py"))),
+    Suite("archive", tests=(*_integration("archive/"), *_scenarios("test_archive.py", "test_disaster.py"))),
+    _in_parts(
         "standby",
-        minutes=22,
-        tests=(*_integration("standby/"), *_scenarios("test_switchover.py")),
-        sources=(
-            *_package("*standby*", "*handover*", "*restore*", "journal/offset_map.py", "worker/archiver/*"),
-            *("*/support/region*", "*/support/played_kubelet.py", "demo/*", "examples/disaster/*"),
-        ),
+        {
+            "following": _integration("standby/"),
+            "promotions": _integration("standby/test_moving_in.py", "standby/test_promotions.py"),
+            "scenarios": _scenarios("test_switchover.py"),
+        },
     ),
-    Suite(
-        "contracts",
-        minutes=3,
-        tests=(*_integration("contracts/"), *_scenarios("test_contracts.py")),
-        sources=(
-            *_package("*schema*", "*delivery*", "*partitioner*", "*/topic/full_scan.py"),
-            *_package("kafka/schema_registry_rate_limit.py", "cli/check.py", "cli/kubectl_[dsy]*", "*/manifest_*"),
-            "*/support/schema_registry.py",
-        ),
-    ),
+    Suite("contracts", tests=(*_integration("contracts/"), *_scenarios("test_contracts.py"))),
     Suite(
         "browse",
-        minutes=9,
-        tests=(
-            *_integration("browse/"),
-            *_scenarios("test_browser.py", "test_laptop.py", "test_traces.py"),
-        ),
-        sources=(
-            *_package("*browse/*", "cli/dashboard/*", "*port_forward*", "*trac*", "cli/status.py"),
-            *_package("kafka/wire/*", "kafka/record*", "worker/selection/*"),
-        ),
+        tests=(*_integration("browse/"), *_scenarios("test_browser.py", "test_laptop.py", "test_traces.py")),
     ),
-    Suite("docs", minutes=1, tests=_integration("docs/"), sources=("hack/docs_site/*", "docs/*")),
-    Suite(
-        "old-kafka",
-        minutes=5,
-        tests=_integration("old_kafka/"),
-        sources=(*_package("kafka/*", "journal/*"), "tests/support/kafka.py", "tests/support/old-kafka.pom.xml"),
-    ),
-    Suite(
-        "cert-manager",
-        minutes=7,
-        tests=_integration("cluster/test_cert_manager.py"),
-        sources=(*_package("*/cert_manager.py", "*company*"), "tests/integration/cert_manager/*"),
-    ),
+    Suite("docs", tests=_integration("docs/")),
+    Suite("old-kafka", tests=_integration("old_kafka/")),
+    Suite("cert-manager", tests=_integration("cluster/test_cert_manager.py")),
 )
 """``make test-<name>``."""
 
-BY_NAME: Final = {suite.name: suite for suite in (CORE, SIMULATION, *SUITES)}
+EVERY_SUITE: Final = (CORE, SIMULATION, *SUITES)
+PARTS: Final = tuple(part for suite in SUITES for part in suite.parts or (suite,))
+"""The pieces that ``.ci/run`` chooses from. A short suite is a single part."""
+BY_NAME: Final = {suite.name: suite for suite in (*EVERY_SUITE, *PARTS)}
 
 SKIPS: Final = {
     "without root": _integration(
@@ -358,7 +267,5 @@ def names_test(name: str, test: str) -> bool:
     return test == name or test.startswith(name if name.endswith("/") else (f"{name}::", f"{name}["))
 
 
-def suite_of(test: str) -> Suite | None:
-    """The suite that names a test most closely."""
-    naming = {name: suite for suite in BY_NAME.values() for name in suite.tests if names_test(name, test)}
-    return naming[max(naming, key=len)] if naming else None
+if __name__ == "__main__":
+    print(json.dumps([suite.name for suite in EVERY_SUITE]))

@@ -1,4 +1,7 @@
-"""A plugin of the root ``conftest.py``: ``--suite`` chooses tests by ``hack/suites.py``, and CI fails on skips."""
+"""A plugin of the root ``conftest.py``: ``--suite`` chooses tests by ``hack/suites.py``, and CI fails on skips.
+
+A run of a suite also prints each failure immediately, because it may be stopped before pytest prints its summary.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,8 @@ import pytest
 
 from e2e.cluster.provider import choose
 from hack.cache import ROOT
-from hack.suites import BY_NAME, SKIPS, names_test, suite_of
+from hack.phases import FAILING
+from hack.suites import BY_NAME, SKIPS, names_test
 
 Report = TypeVar("Report", pytest.TestReport, pytest.CollectReport)
 _HOLDS_HERE = {
@@ -22,7 +26,30 @@ _HOLDS_HERE = {
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--suite", choices=list(BY_NAME), help="only the tests of this suite of hack/suites.py")
+    parser.addoption("--suite", choices=list(BY_NAME), help="only the tests of this suite or part of hack/suites.py")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    # The workers of xdist send their reports to the main process, which prints them.
+    if config.getoption("suite") is not None and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(_FailurePrinter(config))
+
+
+class _FailurePrinter:
+    """Prints a line for ``hack/phases.py`` as soon as a test fails or a file can't be imported."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._print_if_failed(report)
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        self._print_if_failed(report)
+
+    def _print_if_failed(self, report: pytest.TestReport | pytest.CollectReport) -> None:
+        if report.failed:
+            self._config.get_terminal_writer().write(f"\n{FAILING}{report.nodeid}\n", flush=True)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -37,7 +64,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Leave out the tests of other suites in files that they share."""
     if (name := config.getoption("suite")) is not None:
-        items[:] = [item for item in items if suite_of(item.nodeid) is BY_NAME[name]]
+        items[:] = [item for item in items if BY_NAME[name].has(item.nodeid)]
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)

@@ -1,5 +1,6 @@
 """Every test is in a suite, the table names only what exists, and CI fails on a skip that it doesn't list."""
 
+import json
 import os
 import subprocess
 import sys
@@ -8,7 +9,7 @@ from fnmatch import filter as matching
 import pytest
 
 from hack.cache import ROOT
-from hack.suites import BY_NAME, CORE, LEVELS, SIMULATION, SKIPS, SUITES, names_test, suite_of
+from hack.suites import BY_NAME, CORE, EVERY_SUITE, LEVELS, PARTS, SIMULATION, SKIPS, SUITES, names_test
 
 FILES = [
     str(path.relative_to(ROOT))
@@ -17,7 +18,11 @@ FILES = [
     for path in (top, *top.rglob("*"))
     if path.is_file() and "__pycache__" not in path.parts
 ]
-NAMES = [name for suite in BY_NAME.values() for name in suite.tests]
+NAMES = [name for suite in EVERY_SUITE for name in suite.tests]
+
+
+def list_owners(test, suites):
+    return [suite.name for suite in suites if suite.has(test)]
 
 
 def run_pytest(*arguments, folder=ROOT, **settings):
@@ -27,11 +32,13 @@ def run_pytest(*arguments, folder=ROOT, **settings):
 
 
 @pytest.mark.timeout(600)  # it imports all slow tests, and so finds their broken imports, too
-def test_every_slow_test_is_in_a_suite_and_every_name_in_the_table_is_of_a_test():
+def test_every_slow_test_is_in_one_suite_and_one_part_and_every_name_in_the_table_is_of_a_test():
     done = run_pytest("--collect-only", *LEVELS.values())
     assert done.returncode == 0, done.stdout
     tests = [line for line in done.stdout.splitlines() if line.startswith(tuple(LEVELS.values())) and "::" in line]
-    assert [test for test in tests if suite_of(test) is None] == [], "add them to a suite in hack/suites.py"
+    for suites in (EVERY_SUITE, (CORE, *PARTS)):
+        misplaced = [test for test in tests if len(list_owners(test, suites)) != 1]
+        assert misplaced == [], "add them to a suite in hack/suites.py"
     names = [*NAMES, *(name for names in SKIPS.values() for name in names)]
     assert [name for name in names if not any(names_test(name, test) for test in (*tests, *FILES))] == []
 
@@ -39,7 +46,7 @@ def test_every_slow_test_is_in_a_suite_and_every_name_in_the_table_is_of_a_test(
 def test_no_file_of_tests_lies_where_no_suite_looks():
     files = matching(FILES, "*/test_*.py") + matching(FILES, "test_*.py")
     assert len(files) > 300
-    assert [file for file in files if not any(suite.may_have(file) for suite in BY_NAME.values())] == []
+    assert [file for file in files if not any(suite.may_have(file) for suite in EVERY_SUITE)] == []
     assert [name for name in NAMES if not name.startswith(("tests/unit/", *LEVELS.values()))] == []
 
 
@@ -52,8 +59,16 @@ def test_no_two_suites_have_the_same_name_of_tests():
     assert sorted(NAMES) == sorted(set(NAMES))
 
 
-def test_every_pattern_of_sources_matches_a_file():
-    assert [pattern for suite in SUITES for pattern in suite.sources if not matching(FILES, pattern)] == []
+def test_no_part_has_the_name_of_another_part_or_suite():
+    names = [suite.name for whole in EVERY_SUITE for suite in (whole, *whole.parts)]
+    assert sorted(names) == sorted(BY_NAME)
+
+
+def test_make_prints_the_suites_for_the_hosted_workflow_without_the_python_environment(tmp_path):
+    command = ["make", "--no-print-directory", "suites", f"VENV={tmp_path / 'missing'}"]
+    printed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    assert json.loads(printed) == ["core", "simulation", *(suite.name for suite in SUITES)]
+    assert not (tmp_path / "missing").exists()
 
 
 @pytest.mark.parametrize(
@@ -70,7 +85,7 @@ def test_every_pattern_of_sources_matches_a_file():
     ],
 )
 def test_a_test_belongs_to_the_suite_that_names_it_most_closely(test, suite):
-    assert suite_of(test) is BY_NAME.get(suite)
+    assert list_owners(test, EVERY_SUITE) == ([suite] if suite else [])
 
 
 def test_two_suites_that_share_a_file_get_each_of_its_tests_once(tmp_path):
@@ -85,6 +100,8 @@ def test_two_suites_that_share_a_file_get_each_of_its_tests_once(tmp_path):
 
     assert collected(CORE.name) == {"to_a_time_once_and_back"}
     assert collected("replay") == {"other", "new"}
+    assert collected("replay-jobs") == {"other", "new"}
+    assert collected("replay-workers") == set()
 
 
 def with_the_plugin(folder, *arguments, **settings):
