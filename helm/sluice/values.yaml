@@ -1,3 +1,5 @@
+# A parent chart can also set `enabled` for its condition, global.imageRegistry and global.imagePullSecrets. See README.md.
+
 # Replicas of the operator. One of them leads (by a Lease) and does the work; all of them answer admission requests. With two,
 # both go on when a machine is lost.
 replicas: 1

@@ -3,7 +3,8 @@
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 40 | trimSuffix "-" -}}
 {{- else -}}
-{{- $name := default .Chart.Name .Values.nameOverride -}}
+{{- /* A parent chart's alias replaces the chart's name, and may have characters that Kubernetes rejects. */ -}}
+{{- $name := default (.Chart.Name | lower | replace "_" "-") .Values.nameOverride -}}
 {{- if contains $name .Release.Name -}}
 {{- .Release.Name | trunc 40 | trimSuffix "-" -}}
 {{- else -}}
@@ -88,6 +89,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 
 {{/* Refuses values that contradict each other, which the schema can't see. */}}
 {{- define "sluice.checkValues" -}}
+{{- if and (hasKey .Values "enabled") (not .Values.enabled) -}}
+{{- fail (printf "enabled is false, but only a parent chart can turn this chart off: add `condition: %s.enabled` to the dependency in the parent's Chart.yaml, or remove the value" .Chart.Name) -}}
+{{- end -}}
 {{- include "sluice.checkWorkerResources" (.Values.replays.resources | default dict) -}}
 {{- if eq (include "sluice.metricsPort" .) (include "sluice.webhookPort" .) -}}
 {{- fail "metrics.port and webhook.port are the same: set two different ports" -}}
@@ -101,21 +105,74 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
+{{/*
+A global value for images, as the only item of a JSON list. Charts spell each in two ways, such as global.imageRegistry and
+global.image.registry. All charts of a parent share these values, so a value of another type is left to the others.
+*/}}
+{{- define "sluice.globalImageValue" -}}
+{{- $global := .root.Values.global | default dict -}}
+{{- $candidates := list (get $global .flat) -}}
+{{- if kindIs "map" $global.image -}}
+{{- $candidates = append $candidates (get $global.image .nested) -}}
+{{- end -}}
+{{- $found := list -}}
+{{- range $candidates -}}
+{{- if and . (not $found) (kindIs $.kind .) -}}
+{{- $found = list . -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $found -}}
+{{- end -}}
+
+{{/* A repository, with the global registry in place of its own host. */}}
+{{- define "sluice.repository" -}}
+{{- $wanted := dict "root" .root "flat" "imageRegistry" "nested" "registry" "kind" "string" -}}
+{{- $registry := include "sluice.globalImageValue" $wanted | fromJsonArray | first | default "" | trimSuffix "/" -}}
+{{- if or (not $registry) (hasPrefix (printf "%s/" $registry) .repository) -}}
+{{- .repository -}}
+{{- else -}}
+{{- /* As for container runtimes, the first part is a host only if it is localhost, or has a dot or a port. */ -}}
+{{- printf "%s/%s" $registry (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" .repository "") -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Names of the global pull Secrets, with commas. Some charts list names, and others objects with a name. */}}
+{{- define "sluice.globalPullSecrets" -}}
+{{- $wanted := dict "root" . "flat" "imagePullSecrets" "nested" "pullSecrets" "kind" "slice" -}}
+{{- $names := list -}}
+{{- range include "sluice.globalImageValue" $wanted | fromJsonArray | first -}}
+{{- if kindIs "map" . -}}
+{{- $names = append $names .name -}}
+{{- else -}}
+{{- $names = append $names . -}}
+{{- end -}}
+{{- end -}}
+{{- $names | compact | uniq | join "," -}}
+{{- end -}}
+
+{{/* Names of all Secrets for pulling the operator's image, with commas. */}}
+{{- define "sluice.pullSecrets" -}}
+{{- $global := include "sluice.globalPullSecrets" . | splitList "," -}}
+{{- concat (.Values.imagePullSecrets | default list) $global | compact | uniq | join "," -}}
+{{- end -}}
+
 {{- define "sluice.operatorImage" -}}
-{{- printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) -}}
+{{- $repository := include "sluice.repository" (dict "root" . "repository" .Values.image.repository) -}}
+{{- printf "%s:%s" $repository (default .Chart.AppVersion .Values.image.tag) -}}
 {{- end -}}
 
 {{/* The operator puts Kafka's version for {version}. */}}
 {{- define "sluice.brokerImage" -}}
-{{- printf "%s:%s" .Values.broker.repository (default (printf "%s-kafka-{version}" .Chart.AppVersion) .Values.broker.tag) -}}
+{{- $repository := include "sluice.repository" (dict "root" . "repository" .Values.broker.repository) -}}
+{{- printf "%s:%s" $repository (default (printf "%s-kafka-{version}" .Chart.AppVersion) .Values.broker.tag) -}}
 {{- end -}}
 
 {{/* What every pod of this chart has in common. Which user it runs as is the image's to say, or the platform's. */}}
 {{- define "sluice.podPlacement" -}}
-{{- with .Values.imagePullSecrets -}}
+{{- with include "sluice.pullSecrets" . -}}
 imagePullSecrets:
-  {{- range . }}
-  - name: {{ . }}
+  {{- range splitList "," . }}
+  - name: {{ . | quote }}
   {{- end }}
 {{ end -}}
 {{- with .Values.priorityClassName -}}

@@ -82,7 +82,11 @@ spec:
               value: {{ $pairs := list }}{{ range $version, $digest := . }}{{ $pairs = append $pairs (printf "%s=%s" $version $digest) }}{{ end }}{{ join "," $pairs | quote }}
             {{- end }}
             - name: SLUICE_IMAGE_PULL_SECRETS
-              value: {{ join "," .Values.imagePullSecrets | quote }}
+              value: {{ include "sluice.pullSecrets" . | quote }}
+            {{- with include "sluice.globalPullSecrets" . }}
+            - name: SLUICE_BROKER_PULL_SECRETS
+              value: {{ . | quote }}
+            {{- end }}
             - name: SLUICE_CLUSTER_DOMAIN
               value: {{ .Values.clusterDomain | default "cluster.local" | quote }}
             - name: SLUICE_REPLAY_CREDENTIALS_SECONDS

@@ -14,7 +14,13 @@ from sluice.api.resources import USUAL_WORKER_RESOURCES, WorkerResources
 from sluice.manifests import labels
 from sluice.manifests.metadata import Body, make_config_map, metadata, secret
 from sluice.manifests.names import content_hash
-from sluice.manifests.pods import apply_security_contexts, container_of, env_variables, pod_template_fields
+from sluice.manifests.pods import (
+    add_pull_secrets,
+    apply_security_contexts,
+    container_of,
+    env_variables,
+    pod_template_fields,
+)
 
 WORKER_CONTAINER: Final = "worker"
 PLAN_FILE: Final = "plan.json"
@@ -179,8 +185,7 @@ def worker_job(
         _set_program(pod, program)
     if across:
         _mount_two_secrets(objects, pod)
-    all_secrets = list(dict.fromkeys([*pull_secrets, *pod_template.image_pull_secrets]))
-    pod |= pod_template_fields(pod_template.model_copy(update={"image_pull_secrets": all_secrets}))
+    pod |= pod_template_fields(add_pull_secrets(pod_template, pull_secrets))
     apply_security_contexts(pod, pod["containers"][0], pod_template)
     resources = (pod_template.resources or WorkerResources()).lay_over(USUAL_WORKER_RESOURCES)
     pod["containers"][0]["resources"] = resources.given()

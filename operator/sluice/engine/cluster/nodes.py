@@ -31,6 +31,7 @@ from sluice.engine.runtime.settings import Settings
 from sluice.manifests import labels, names, node_files, pdb_and_network_policies, revision, services, statefulset
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
+from sluice.manifests.pods import add_pull_secrets
 from sluice.plan.certificates import node_names
 from sluice.plan.cluster import broker_config, volumes
 from sluice.plan.cluster.addresses import (
@@ -213,7 +214,7 @@ class NodeBuilder:
             node,
             image=spec.image or self._context.settings.broker_image_for(version),
             files=files,
-            template=node.pool.template or spec.template,
+            template=add_pull_secrets(node.pool.template or spec.template, self._context.settings.broker_pull_secrets),
             client_ports={listener.name: listener.port for listener in spec.listeners},
             memory_limit=memory_limit(node.pool),
             owner=self._owner,
@@ -423,8 +424,11 @@ def _hashed_pool_fields(pool: NodePool) -> dict[str, Any]:
 
 
 def hash_release(settings: Settings) -> str:
-    """Hash of the Sluice version and its configured broker image."""
-    return names.content_hash({"version": __version__, "image": settings.broker_image})
+    """Hash of the Sluice version and its configured broker image, with that image's pull Secrets."""
+    release: dict[str, Any] = {"version": __version__, "image": settings.broker_image}
+    if settings.broker_pull_secrets:
+        release["pullSecrets"] = list(settings.broker_pull_secrets)
+    return names.content_hash(release)
 
 
 def keep_running_order(cluster: Cluster, objects: ClusterObjects) -> Cluster:

@@ -45,6 +45,7 @@ class Settings:
         image_pull_secrets: names of Secrets for pulling the operator's image, for pods of replays, in their namespaces.
         broker_image: image of brokers; ``{version}`` stands for Kafka's version.
         broker_digests: digest of that image by Kafka's version, as far as one is set.
+        broker_pull_secrets: names of pull Secrets that all Kafka nodes get, in their namespaces.
         cluster_domain: DNS domain of the Kubernetes cluster, for the names in brokers' certificates.
         resync_seconds: seconds between two comparisons of everything known with the API server.
         concurrency: lanes that are reconciled side by side; those that wait for a cluster don't count.
@@ -72,6 +73,7 @@ class Settings:
     image_pull_secrets: tuple[str, ...] = ()
     broker_image: str = f"localhost/sluice/broker:{__version__}-kafka-{{version}}"
     broker_digests: Mapping[str, str] = field(default_factory=dict)
+    broker_pull_secrets: tuple[str, ...] = ()
     cluster_domain: str = USUAL_DOMAIN
     log_level: str = "INFO"
     resync_seconds: float = 600.0
@@ -108,6 +110,7 @@ class Settings:
             image_pull_secrets=_names(env, "SLUICE_IMAGE_PULL_SECRETS"),
             broker_image=env.get("SLUICE_BROKER_IMAGE", cls.broker_image),
             broker_digests=_digests(env, "SLUICE_BROKER_DIGESTS"),
+            broker_pull_secrets=_names(env, "SLUICE_BROKER_PULL_SECRETS"),
             cluster_domain=env.get("SLUICE_CLUSTER_DOMAIN", "").strip(".").lower() or cls.cluster_domain,
             log_level=env.get("SLUICE_LOG_LEVEL", cls.log_level).upper(),
             resync_seconds=float(_integer(env, "SLUICE_RESYNC_SECONDS", int(cls.resync_seconds))),

@@ -63,6 +63,24 @@ async def test_the_release_alone_waits_also_if_brokers_are_added(world):
     assert list_requested(await apply_pools(world, controllers(5), BROKERS | {"replicas": 3})) == []
 
 
+async def test_pull_secrets_of_the_installation_wait_like_a_release(world, monkeypatch):
+    monkeypatch.setattr(nodes, "__version__", "0.1.0")
+    monkeypatch.setattr(Settings, "broker_image_for", lambda *_: "broker:earlier")
+    observed = await apply_pools(world, controllers(5), BROKERS)
+    assert not any(member.why_target for member in observed.view.members)
+
+    monkeypatch.setitem(vars(world.context.settings), "broker_pull_secrets", ("mirror",))
+    observed = await apply_pools(world, controllers(5), BROKERS)
+    assert all(member.why_target and member.release_only for member in observed.view.members)
+
+    more = BROKERS | {"replicas": 3, "template": {"imagePullSecrets": ["own"]}}
+    await apply_pools(world, controllers(5), more)
+    assign_address(world, "demo-out-102", "192.0.2.9")
+    await apply_pools(world, controllers(5), more)
+    added = (await load_objects(world, world.resource(DEMO))).get("StatefulSet", "demo-brokers-102")
+    assert added["spec"]["template"]["spec"]["imagePullSecrets"] == [{"name": "mirror"}, {"name": "own"}]
+
+
 async def test_a_broker_whose_load_balancer_has_another_address_does_not_wait(world):
     assign_address(world, "demo-out-101", "192.0.2.99")
     assert list_requested(await apply_pools(world, controllers(5), BROKERS)) == [101]
