@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -25,11 +26,11 @@ def read_names(version: str) -> dict[str, list[str]]:
     return names
 
 
-def format_names() -> str:
+def format_names(versions: Sequence[str] = KAFKA_VERSIONS) -> str:
     """The text of `FILE`: each broker setting with its versions, and the settings that only clients have."""
     of_brokers: dict[str, list[str]] = {}
     of_clients: set[str] = set()
-    for version in KAFKA_VERSIONS:
+    for version in versions:
         names = read_names(version)
         of_clients.update(names["client"])
         for name in names["broker"]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import struct
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -60,10 +60,10 @@ def list_logging_classes(folder: Path) -> set[str]:
     return {name.partition("$")[0].replace("/", ".") for name in found}
 
 
-def format_loggers() -> str:
-    """The text of `FILE`: a line for each package, with its classes in any supported version."""
+def format_loggers(versions: Sequence[str] = KAFKA_VERSIONS) -> str:
+    """The text of `FILE`: a line for each package, with its classes in any of the versions."""
     packages: dict[str, list[str]] = {}
-    for name in sorted({name for version in KAFKA_VERSIONS for name in list_logging_classes(broker_jars(version))}):
+    for name in sorted({name for version in versions for name in list_logging_classes(broker_jars(version))}):
         package, _, simple = name.rpartition(".")
         packages.setdefault(package, []).append(simple)
     lines = [f"{json.dumps(package)}: {json.dumps(classes)}" for package, classes in sorted(packages.items())]

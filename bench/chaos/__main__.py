@@ -54,7 +54,8 @@ def leg(on: KafkaCluster, seed: int, seconds: float, rate: int, only: Sequence[s
     drawn = [kind for kind in (ROLL, *sorted(kinds)) if not only or kind in only]
     begun = time.monotonic()
     run = f"chaos-{seed}-{secrets.token_hex(2)}"
-    experiment = Experiment(on, run, kinds, lambda line: print(line, flush=True), rate=rate, versions=KAFKA_VERSIONS)
+    versions = (KAFKA_VERSIONS[0], KAFKA_VERSIONS[-1])
+    experiment = Experiment(on, run, kinds, lambda line: print(line, flush=True), rate=rate, versions=versions)
     for number, round_ in enumerate(rounds(seed, drawn, density)):
         experiment.suffer(round_, calm=is_calm(number, density))
         if time.monotonic() - begun > seconds:

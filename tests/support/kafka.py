@@ -27,15 +27,22 @@ from hack import logins_jar
 from hack.cache import ROOT, cached_state
 from hack.jars import broker_jars, resolved
 from hack.supervisor import supervisor
-from sluice.versions import DEFAULT_KAFKA_VERSION
+from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS
 from tests.support.certificates import CertificateAuthority, KeyPair
 from tests.support.processes import Process, free_port
 
 BROKER_IMAGE = ROOT / "broker_image"
 LOG4J = Path(__file__).parent / "log4j2.properties"
 JAVA_OPTIONS = ("-Xms128m", "-Xmx320m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.awt.headless=true")
+TESTED_VERSIONS = os.environ.get("SLUICE_TEST_KAFKA", "").split() or [KAFKA_VERSIONS[0], KAFKA_VERSIONS[-1]]
+"""Versions for tests that repeat with each one. Those in between cost minutes, so they run only on request."""
 WITH_ZOOKEEPER = ("3.9.1", "3.1.2")
 """Versions that Sluice doesn't run, but works with: the last one that has ZooKeeper, and the oldest one for replays."""
+
+
+def keep_tested(versions: Sequence[str]) -> list[str]:
+    """Those of the versions that are in `TESTED_VERSIONS`."""
+    return [version for version in TESTED_VERSIONS if version in versions]
 
 
 def kafka_uuid() -> str:

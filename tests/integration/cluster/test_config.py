@@ -25,12 +25,13 @@ from sluice.plan.kafka_types import AclBinding, NewTopic, QuorumDescription
 from sluice.versions import KAFKA_VERSIONS
 from tests.integration.support.waiting import eventually
 from tests.support.configured_kafka import RunningCluster, lay_out
+from tests.support.kafka import TESTED_VERSIONS
 
 LEFT_OUT = frozenset({"config.providers", "cordoned.log.dirs"})
 """Dynamic keys that aren't for all brokers (``cordoned.log.dirs``), or load code (``config.providers``)."""
 
 
-@pytest.fixture(params=KAFKA_VERSIONS)
+@pytest.fixture(params=TESTED_VERSIONS)
 async def cluster(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[RunningCluster]:
     """Three nodes of each version."""
     made = lay_out(tmp_path, request.param)

@@ -16,18 +16,17 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from sluice.plan.replicas.cordons import CORDON, MARKER
-from sluice.versions import KAFKA_VERSIONS
 from tests.integration.cluster.test_reassignment import PARTITIONS, TOPIC, placed, placed_without, reconcile_until
 from tests.integration.cluster.test_reassignment import here as here
 from tests.integration.support.deaths import Writer, read_all
 from tests.integration.support.waiting import eventually, eventually_equals
 from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster, start_cluster
+from tests.support.kafka import TESTED_VERSIONS, KafkaCluster, start_cluster
 
 DRAINED = {"state": "Drained", "replicas": 0, "cordoned": True}
 
 
-@pytest.fixture(params=KAFKA_VERSIONS)
+@pytest.fixture(params=TESTED_VERSIONS)
 def four(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
     config = {"broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "500"}
     folder = tmp_path_factory.mktemp("drains") / "cluster"
@@ -111,7 +110,7 @@ async def keep_a_cordon_that_was_set_by_hand(world: World, four: KafkaCluster, a
         (place, replicas) for place, replicas in (await placed(admin)).items() if place.topic == TOPIC and 3 in replicas
     )
     error = (await admin.reassign({place: replicas[::-1]}))[place]
-    assert (error is not None and "cordoned" in error.message) == (four.nodes[3].version != "4.3.1")
+    assert (error is not None and "cordoned" in error.message) == (not four.nodes[3].version.startswith("4.3."))
 
     four.kill(3)
     for folder in four.nodes[3].data.glob(f"{TOPIC}-*"):

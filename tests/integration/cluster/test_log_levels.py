@@ -17,6 +17,7 @@ from sluice.plan.cluster.logger_names import is_known_logger
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.waiting import eventually
 from tests.support.configured_kafka import RunningNode, lay_out, running_cluster
+from tests.support.kafka import TESTED_VERSIONS
 
 BROKER_LOGGER = 8
 LEVELS = {
@@ -28,7 +29,7 @@ LEVELS = {
 
 
 def test_the_list_of_loggers_is_that_of_the_jars() -> None:
-    assert FILE.read_text() == format_loggers(), "run `python -m hack.kafka_loggers`"
+    assert FILE.read_text() == format_loggers(TESTED_VERSIONS), "run `python -m hack.kafka_loggers`"
 
 
 async def test_levels_change_while_nodes_run_survive_a_restart_and_are_restored(tmp_path: Path) -> None:

@@ -1,7 +1,12 @@
 """Sluice's lists of the names of broker and client settings, held to the classes in Kafka's jars."""
 
+import json
+
 from hack.broker_settings import FILE, format_names
+from tests.support.kafka import TESTED_VERSIONS, keep_tested
 
 
-def test_the_names_are_those_of_every_supported_kafka_version():
-    assert FILE.read_text() == format_names(), "run `python -m hack.broker_settings`"
+def test_the_names_are_those_of_every_tested_kafka_version():
+    stored = json.loads(FILE.read_text())
+    stored["broker"] = {name: tested for name, known in stored["broker"].items() if (tested := keep_tested(known))}
+    assert stored == json.loads(format_names(TESTED_VERSIONS)), "run `python -m hack.broker_settings`"

@@ -94,7 +94,12 @@ REFUSED: list[tuple[str, str, Any, str]] = [
     ("Topic", "config.unclean\\.leader\\.election\\.enable", "TRUE", "can only be false"),
     ("Topic", "partitions", 0, "should be greater than or equal to 1"),
     ("Topic", "deletionPolicy", "Keep", 'supported values: "Retain", "Delete"'),
-    ("MessagingCluster", "version", "3.9.0", "unknown version: this release of Sluice supports Kafka 4.3.1, 4.4.0"),
+    (
+        "MessagingCluster",
+        "version",
+        "3.9.0",
+        "this release of Sluice supports Kafka 4.3.1, 4.3.2, 4.4.0",
+    ),
     ("MessagingCluster", "config.node\\.id", "7", "setting that Sluice manages itself: remove node.id (use"),
     ("MessagingCluster", "config.ssl\\.keystore\\.location", "/x", "setting that Sluice manages itself"),
     ("MessagingCluster", "config.listener\\.name\\.tls\\.ssl\\.key", "/x", "setting that Sluice manages itself"),

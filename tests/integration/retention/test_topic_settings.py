@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import json
+
 from hack.topic_settings import FILE, ask_kafka, format_definitions
 from sluice.api.topic_settings import load_definitions, normalize_value
 from sluice.plan.topic.config_validation import find_faults
-from sluice.versions import KAFKA_VERSIONS
+from tests.support.kafka import TESTED_VERSIONS, keep_tested
 from tests.support.typed_settings import draw_settings
 
 
 def test_the_definitions_are_kafkas_and_it_takes_exactly_the_values_in_which_sluice_finds_no_fault() -> None:
     definitions = {}
-    for version in KAFKA_VERSIONS:
+    for version in TESTED_VERSIONS:
         typed = [(name, text) for name, text in draw_settings(10_000, seed=2) if name in load_definitions(version)]
         sent = [(name, normalize_value(name, text)) for name, text in typed]
         definitions[version], values = ask_kafka(version, [*typed, *sent])
@@ -22,4 +24,6 @@ def test_the_definitions_are_kafkas_and_it_takes_exactly_the_values_in_which_slu
             is_ratio = isinstance(as_sent, float)  # Java also reads its own literals, such as 1d
             assert (as_sent is None) == has_fault or is_ratio, (version, before, text)
             assert as_typed in (None, as_sent), (version, before, text)
-    assert FILE.read_text() == format_definitions(definitions), "run `python -m hack.topic_settings`"
+    stored = [row | {"versions": keep_tested(row["versions"])} for row in json.loads(FILE.read_text())]
+    stored = [row for row in stored if row["versions"]]
+    assert stored == json.loads(format_definitions(definitions)), "run `python -m hack.topic_settings`"

@@ -15,9 +15,9 @@ from kafka import KafkaAdminClient
 from kafka.errors import KafkaError
 
 from e2e.support.waiting import PATIENCE, wait_until
-from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS
+from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.support.helm import CHART
-from tests.support.kafka import BROKER_IMAGE, image_folder, kafka_uuid
+from tests.support.kafka import BROKER_IMAGE, TESTED_VERSIONS, image_folder, kafka_uuid
 from tests.support.processes import Process, free_port
 
 ALERTS = CHART / "rules" / "alerts.yaml"
@@ -219,7 +219,7 @@ def test_a_node_without_its_identity_says_so(node: Node) -> None:
     assert "identity Secret isn't mounted" in done.stderr
 
 
-@pytest.mark.parametrize("version", KAFKA_VERSIONS)
+@pytest.mark.parametrize("version", TESTED_VERSIONS)
 def test_a_node_serves_metrics_and_hands_over_when_it_is_asked_to_stop(
     version: str, tmp_path: Path, cluster_id: str
 ) -> None:

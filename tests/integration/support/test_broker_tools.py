@@ -12,9 +12,10 @@ import pytest
 
 from hack.cache import ROOT
 from hack.jars import kafka_jars
-from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS
+from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.support import docs
 from tests.support.configured_kafka import lay_out, running_cluster
+from tests.support.kafka import TESTED_VERSIONS
 
 
 @pytest.fixture
@@ -23,7 +24,7 @@ def scripts(tmp_path: Path) -> Path:
     return tmp_path / "scripts"
 
 
-@pytest.mark.parametrize("version", KAFKA_VERSIONS)
+@pytest.mark.parametrize("version", TESTED_VERSIONS)
 def test_each_script_starts_a_class_that_this_kafka_has(version: str, scripts: Path, tmp_path: Path) -> None:
     files: set[str] = set()
     for jar in kafka_jars(version).glob("kafka*.jar"):

@@ -43,8 +43,8 @@ spec:
             properties:
               version:
                 type: string
-                description: 'Kafka version: 4.3.1, 4.4.0. Defaults to the newest of these versions when the cluster is created.
-                  The status records the chosen version.'
+                description: 'Kafka version: 4.3.1, 4.3.2, 4.4.0. Defaults to the newest of these versions when the cluster
+                  is created. The status records the chosen version.'
               image:
                 minLength: 1
                 type: string
@@ -3695,8 +3695,8 @@ spec:
             - message: at least one node pool needs the role broker
               rule: '!has(self.nodePools) || self.nodePools.exists(p, ''broker'' in p.roles)'
             - fieldPath: .version
-              message: 'unknown version: this release of Sluice supports Kafka 4.3.1, 4.4.0'
-              rule: '!has(self.version) || self.version in [''4.3.1'', ''4.4.0'']'
+              message: 'unknown version: this release of Sluice supports Kafka 4.3.1, 4.3.2, 4.4.0'
+              rule: '!has(self.version) || self.version in [''4.3.1'', ''4.3.2'', ''4.4.0'']'
             - message: 'Sluice doesn''t configure an external cluster: remove version, image, config, allowShorterRetention,
                 template, upgrade, maintenanceWindows, rebalance and failover'
               rule: '!has(self.external) || !(has(self.version) || has(self.image) || has(self.config) || has(self.allowShorterRetention)

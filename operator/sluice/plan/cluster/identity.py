@@ -17,7 +17,7 @@ from sluice.api.cluster import NodePool, Role
 from sluice.manifests import names
 from sluice.manifests.node import Node
 from sluice.plan.kafka_types import FETCH_TIMEOUT_MS, QuorumDescription
-from sluice.versions import KAFKA_VERSIONS
+from sluice.versions import KAFKA_VERSIONS, METADATA_LEVELS
 
 FIRST_IDS_APART = 100
 """Node ids of a pool start at a multiple of it; a pool has at most so many nodes."""
@@ -102,9 +102,15 @@ def with_first_controllers(
         initial_controllers=",".join(
             f"{node.id}@{node.host}:{names.CONTROLLER_PORT}:{directories[node.id]}" for node in controllers
         ),
-        format_version=version,
+        format_version=_choose_format_version(version),
         version=version,
     )
+
+
+def _choose_format_version(version: str) -> str:
+    """The oldest version with the same metadata level, so that a cluster can return to an earlier patch release."""
+    level = METADATA_LEVELS.get(version)
+    return next((older for older, highest in METADATA_LEVELS.items() if highest == level), version)
 
 
 def controllers_of(pools: Sequence[NodePool], firsts: Mapping[str, int]) -> set[int]:
@@ -116,7 +122,7 @@ def controllers_of(pools: Sequence[NodePool], firsts: Mapping[str, int]) -> set[
 def starts_as_specified(known: ClusterIdentity, pools: Sequence[NodePool], version: str) -> bool:
     """Whether the identity's initial controllers and format version still match the spec."""
     wanted = controllers_of(pools, assign_first_ids(known.pools, pools))
-    return known.directories.keys() == wanted and known.format_version == version
+    return known.directories.keys() == wanted and known.format_version == _choose_format_version(version)
 
 
 def first_controllers(known: ClusterIdentity) -> dict[int, str]:

@@ -9,7 +9,7 @@ from tests.simulation.subjects.production.machines import find_claim_name
 from tests.simulation.subjects.production.nodes import NAMESPACE, ProductionNodes
 from tests.simulation.subjects.production.pod_status import State
 
-METADATA_LEVELS = {"4.3.1": 30, "4.4.0": 33}
+METADATA_LEVELS = {"4.3.1": 30, "4.3.2": 30, "4.4.0": 33}
 """The highest ``metadata.version`` that each version of Kafka reads."""
 _OUT_OF_MEMORY = {"exitCode": 137, "reason": "OOMKilled"}
 

@@ -29,6 +29,7 @@ from sluice.plan.cluster.desired_kafka_nodes import (
     plan_nodes,
     without_new_nodes,
 )
+from sluice.plan.cluster.identity import make_identity, starts_as_specified
 from sluice.plan.cluster.kafka_version import first_version, target_version
 from sluice.versions import DEFAULT_KAFKA_VERSION
 
@@ -59,6 +60,17 @@ def test_a_version_that_cannot_read_the_metadata_changes_nothing() -> None:
 
 def test_going_back_to_the_version_that_the_cluster_was_formatted_with_is_possible() -> None:
     assert target_version(spec("4.3.1"), recorded("4.3.1", "4.4.0")) == ("4.3.1", None)
+
+
+def test_a_cluster_moves_freely_between_patch_releases_whichever_it_was_made_with() -> None:
+    pools = spec().node_pools
+    for first, second in (("4.3.1", "4.3.2"), ("4.3.2", "4.3.1")):
+        made = make_identity("demo", "here", pools, first, lambda: "id")
+        assert made.format_version == "4.3.1"
+        assert starts_as_specified(made, pools, first)
+        assert target_version(spec(), made) == (first, None)
+        assert target_version(spec(second), made) == (second, None)
+        assert target_version(spec("4.4.0"), made) == ("4.4.0", None)
 
 
 def test_a_version_that_only_a_later_release_runs_changes_nothing_until_the_operator_is_upgraded() -> None:

@@ -94,7 +94,7 @@ def test_an_unknown_name_causes_only_a_warning(name, ending):
 def test_a_broker_setting_of_a_later_version_causes_a_warning_although_topics_have_it_too():
     config = {"max.decompressed.message.bytes": "1"}
     warning = (
-        "max.decompressed.message.bytes in spec.config has no effect in Kafka 4.3.1: remove it, or run Kafka 4.4.0"
+        "max.decompressed.message.bytes in spec.config has no effect in Kafka 4.3.1: remove it, or run Kafka 4.3.2"
     )
     assert review(make_cluster(config, version="4.3.1")) == ([], [warning])
     assert review(make_cluster(config, version="4.4.0")) == ([], [])
