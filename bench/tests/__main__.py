@@ -1,7 +1,7 @@
-"""``python -m bench.tests``: how long ``make test`` takes with empty caches, and how long ``make test-all`` takes.
+"""``python -m bench.tests``: how long ``make test`` takes with empty caches, and how long all suites take together.
 
-``cold`` runs in a new clone of the last commit. ``all`` runs in this checkout, with its caches. A run in which a test
-fails isn't recorded.
+``cold`` runs in a new clone of the last commit. The suites run one by one in this checkout, with its caches, and the
+result file keeps the times of those that aren't chosen. A run in which a test fails isn't recorded.
 """
 
 from __future__ import annotations
@@ -17,8 +17,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from bench.common import keep_part
+from bench.tests.results import SUM, record_suite
 from hack.cache import ROOT
 from hack.run_suites import TIMES, cluster_runs
+from hack.suites import EVERY_SUITE
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "tests.json"
 _OF_THIS_MAKE: Final = ("SLUICE_BEGUN", "MAKEFLAGS", "MAKELEVEL", "VENV")
@@ -60,24 +62,39 @@ def time_cold_test() -> dict[str, Any]:
     return measured
 
 
+def measure(part: str, file: Path) -> None:
+    """Run ``cold`` or one suite, and record its time. Raises CalledProcessError if it fails."""
+    if part == "cold":
+        measured = time_cold_test()
+        keep_part(file, part, {"test_cold_minutes": measured["minutes"]}, measured)
+        print(f"test_cold_minutes = {measured['minutes']}", flush=True)
+        return
+    record_suite(file, part, time_target(f"test-{part}", ROOT, {}))
+    results = json.loads(file.read_text())
+    if missing := results["all_suites"]["not_measured"]:
+        print(f"{SUM} needs these suites too: {', '.join(missing)}", flush=True)
+    else:
+        print(f"{SUM} = {results['figures'][SUM]}", flush=True)
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Measure the parts; the file keeps what it has of the other."""
+    """Measure the parts; the file keeps what it has of the others."""
     parser = argparse.ArgumentParser(prog="python -m bench.tests", description=__doc__)
-    parser.add_argument("--only", action="append", choices=("cold", "all"))
+    suites = [suite.name for suite in EVERY_SUITE]
+    parser.add_argument("--only", action="append", choices=("cold", *suites), help="may be repeated")
     parser.add_argument("--output", type=Path, default=RESULTS)
     options = parser.parse_args(arguments)
     if cluster_runs():
         print("A local Kubernetes runs, so its start wouldn't be timed: run `make cluster-down`", file=sys.stderr)
         return 2
-    for part in options.only or ("cold", "all"):
+    code = 0
+    for part in options.only or ("cold", *suites):
         try:
-            measured = time_cold_test() if part == "cold" else time_target("test-all", ROOT, {})
+            measure(part, options.output)
         except subprocess.CalledProcessError as error:
             print(f"{error} Its time isn't recorded.", file=sys.stderr)
-            return 1
-        keep_part(options.output, part, {f"test_{part}_minutes": measured["minutes"]}, measured)
-        print(f"test_{part}_minutes = {measured['minutes']}", flush=True)
-    return 0
+            code = 1
+    return code
 
 
 if __name__ == "__main__":
