@@ -6,6 +6,9 @@ PYTHON := $(VENV)/bin/python
 E2E ?=
 BENCH ?=
 SUITE ?=
+# The time in seconds, so that each night's seeds are new.
+SEED ?= $(SLUICE_BEGUN)
+HISTORIES ?= 1000
 export VENV
 # Programs of Python start a third faster from compiled files; __pycache__ isn't committed.
 unexport PYTHONDONTWRITEBYTECODE
@@ -14,10 +17,11 @@ export SLUICE_BEGUN := $(or $(SLUICE_BEGUN),$(shell date +%s))
 
 .DEFAULT_GOAL := help
 .PHONY: help setup venv check unit binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
-	demo-switchover e2e test suites bench docs picture lock generate clean clean-cache
+	demo-switchover e2e test suites new-seeds verify-coverage older-kafka oldest-kubernetes newest-kubernetes \
+	bench docs picture lock generate clean clean-cache
 
 help: ## This list
-	@grep -E '^[a-z0-9%-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-15s %s\n", $$1, $$2 }'
+	@grep -E '^[a-z0-9%-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-17s %s\n", $$1, $$2 }'
 
 demo: ## From nothing to a first replay of real data, on a local Kubernetes
 	@hack/setup.sh demo
@@ -43,6 +47,30 @@ test-%: setup ## The other tests of a subject (hack/suites.py), such as test-rep
 # Without the Python environment, whose setup would print more than the list.
 suites: ## The names of all suites as JSON, for the jobs of the hosted workflow
 	@python3 -m hack.suites
+
+# The nightly workflow runs the next five targets.
+new-seeds: venv ## Histories of the simulation that haven't run before (SEED=1 HISTORIES=10: chosen ones)
+	$(PYTHON) -m tests.simulation --seed $(SEED) --histories $(HISTORIES)
+
+verify-coverage: venv ## Repeat the histories in drawn.tsv; fails if one had to be replaced or removed
+	$(PYTHON) -m tests.simulation.coverage --verify
+	git --no-pager diff --exit-code -- tests/simulation/coverage/drawn.tsv
+
+KAFKA_VERSIONS = $(shell $(PYTHON) -c 'from sluice.versions import KAFKA_VERSIONS; print(*KAFKA_VERSIONS)')
+TESTS_OF_EACH_KAFKA = $(shell grep -rl --include='test_*.py' TESTED_VERSIONS tests/integration)
+
+older-kafka: binaries ## Tests that repeat with each Kafka version, on all; integration tests of make test, on each older one
+	SLUICE_TEST_KAFKA='$(KAFKA_VERSIONS)' $(VENV)/bin/pytest -n 2 --dist loadfile $(TESTS_OF_EACH_KAFKA)
+	set -e; for version in $(filter-out $(lastword $(KAFKA_VERSIONS)),$(KAFKA_VERSIONS)); do \
+		SLUICE_TEST_KAFKA=$$version $(MAKE) --no-print-directory integration SUITE=core; \
+	done
+
+# Helm 3 is the default, and also the oldest supported version.
+oldest-kubernetes: ## make test and the suite install, on the oldest supported Kubernetes and Helm
+	SLUICE_KUBERNETES=1.30.3 $(MAKE) --no-print-directory test test-install
+
+newest-kubernetes: ## make test and the suite install, on the newest Kubernetes and Helm
+	SLUICE_KUBERNETES=1.37.3 SLUICE_HELM=4.3.3 $(MAKE) --no-print-directory test test-install
 
 check: venv ## Static checks and the quick unit tests (the inner loop)
 	$(VENV)/bin/ruff format --check -q .

@@ -12,12 +12,10 @@ env:
   REGISTRY_PASSWORD: ${{ secrets.RELEASE_PASSWORD || github.token }}
   CRANE: github.com/google/go-containerregistry/cmd/crane@v0.21.6
 jobs:
-  test-all:
+  suites:
     uses: ./.github/workflows/test.yaml
-    with:
-      command: make test-all
   images:
-    needs: test-all
+    needs: suites
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm] # each builds for its own processor

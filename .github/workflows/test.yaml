@@ -1,54 +1,56 @@
-# The same as .ci/run, where Docker is: the local Kubernetes is kind, built from e2e/cluster/embedded/kind.
+# Every suite of hack/suites.py, each in a job of its own. The runners have Docker, so the local Kubernetes is kind.
 name: test
 on:
   push:
     branches: [main]
   pull_request:
-  workflow_call: # a release runs every suite
-    inputs:
-      command:
-        type: string
-        required: true
+  workflow_call: # before a release
 permissions:
   contents: read
 concurrency:
-  group: test-${{ github.ref }}
+  # A new commit cancels the run of its pull request, but every merge is tested.
+  group: test-${{ github.event.pull_request.number || github.run_id }}
   cancel-in-progress: true
 jobs:
-  test:
+  list:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180 # make test-all may take 100 minutes, and longer with nothing in the cache
+    timeout-minutes: 5
+    outputs:
+      suites: ${{ steps.list.outputs.suites }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: |
+          suites=$(make suites)
+          echo "suites=$suites" >> "$GITHUB_OUTPUT"
+  suite:
+    needs: list
+    name: ${{ matrix.suite }}
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON(needs.list.outputs.suites) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the history chooses the suites, and a scenario runs the first release
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.11"
-      - uses: actions/setup-java@v4
-        with:
-          distribution: temurin
-          java-version: "17"
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: e2e/cluster/embedded/helm/go.mod # the newest that one of them asks for
-          cache-dependency-path: e2e/cluster/embedded/*/go.sum
-      - uses: actions/cache/restore@v4
-        id: cache
-        with:
-          path: ~/.cache/sluice
-          key: sluice-${{ runner.os }}-${{ hashFiles('e2e/cluster/**/go.sum', 'broker_image/pom.xml', 'requirements.lock') }}
-          restore-keys: sluice-${{ runner.os }}-
-      - run: ${{ inputs.command || '.ci/run' }}
+          fetch-depth: 0 # some tests build earlier releases
+      - uses: ./.github/actions/prepare
+        id: prepare
+      - run: make "test-$SUITE_NAME"
+        env:
+          SUITE_NAME: ${{ matrix.suite }}
+      # Only the suite that builds what all need saves the cache, because one for each suite would exceed the quota.
       # What was built is kept although a test fails. It may not be all then, and a key is never written to again: such a
       # cache has a name of its own, which begins with the key and so is found by it.
-      - if: always() && steps.cache.outputs.cache-hit != 'true'
+      - if: always() && matrix.suite == 'core' && steps.prepare.outcome == 'success' && steps.prepare.outputs.cache-hit != 'true'
         uses: actions/cache/save@v4
         with:
           path: ~/.cache/sluice
-          key: ${{ steps.cache.outputs.cache-primary-key }}${{ job.status != 'success' && format('-{0}-{1}', github.run_id, github.run_attempt) || '' }}
+          key: ${{ steps.prepare.outputs.cache-key }}${{ job.status != 'success' && format('-{0}-{1}', github.run_id, github.run_attempt) || '' }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: artifacts
+          name: artifacts-${{ matrix.suite }}-${{ github.run_attempt }}
           path: artifacts/

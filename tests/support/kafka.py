@@ -27,7 +27,7 @@ from hack import logins_jar
 from hack.cache import ROOT, cached_state
 from hack.jars import broker_jars, resolved
 from hack.supervisor import supervisor
-from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS
+from sluice.versions import KAFKA_VERSIONS
 from tests.support.certificates import CertificateAuthority, KeyPair
 from tests.support.processes import Process, free_port
 
@@ -35,7 +35,10 @@ BROKER_IMAGE = ROOT / "broker_image"
 LOG4J = Path(__file__).parent / "log4j2.properties"
 JAVA_OPTIONS = ("-Xms128m", "-Xmx320m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.awt.headless=true")
 TESTED_VERSIONS = os.environ.get("SLUICE_TEST_KAFKA", "").split() or [KAFKA_VERSIONS[0], KAFKA_VERSIONS[-1]]
-"""Versions for tests that repeat with each one. Those in between cost minutes, so they run only on request."""
+"""Versions for tests that repeat with each one. Those in between cost minutes, so they run only on request.
+
+The last one is also the version of the shared brokers.
+"""
 WITH_ZOOKEEPER = ("3.9.1", "3.1.2")
 """Versions that Sluice doesn't run, but works with: the last one that has ZooKeeper, and the oldest one for replays."""
 
@@ -242,7 +245,7 @@ class KafkaCluster:
 def start_cluster(
     folder: Path,
     brokers: int = 1,
-    version: str = DEFAULT_KAFKA_VERSION,
+    version: str = TESTED_VERSIONS[-1],
     config: Mapping[str, str] | None = None,
     tls: bool = False,
     scram: Mapping[str, str] | None = None,

@@ -1,0 +1,29 @@
+name: prepare
+description: Install Python, Java and Go, and restore the programs that an earlier run has built or downloaded.
+outputs:
+  cache-hit:
+    description: Whether the cache is the one for exactly these dependencies
+    value: ${{ steps.cache.outputs.cache-hit }}
+  cache-key:
+    description: The key under which to save the cache
+    value: ${{ steps.cache.outputs.cache-primary-key }}
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-python@v5
+      with:
+        python-version: "3.11"
+    - uses: actions/setup-java@v4
+      with:
+        distribution: temurin
+        java-version: "17"
+    - uses: actions/setup-go@v5
+      with:
+        go-version-file: e2e/cluster/embedded/helm/go.mod # the newest that one of them asks for
+        cache-dependency-path: e2e/cluster/embedded/*/go.sum
+    - uses: actions/cache/restore@v4
+      id: cache
+      with:
+        path: ~/.cache/sluice
+        key: sluice-${{ runner.os }}-${{ hashFiles('e2e/cluster/**/go.sum', 'broker_image/pom.xml', 'requirements.lock') }}
+        restore-keys: sluice-${{ runner.os }}-
