@@ -32,7 +32,7 @@ from hack.cache import ROOT
 
 NODE_IMAGE: Final = "kindest/node:v1.35.8@sha256:07b2536e30b803ed61d1677a79df6115f798ce64c80f9e22f6ed45afd09323c0"
 """One of the images that the release of kind in ``embedded/kind/go.mod`` was published with: kind promises to work with
-these only. It has the minor version of ``embedded/kubernetes/go.mod``."""
+these only. It is no older than the ready-made kubectl, and no newer than the one that is built where there is none."""
 LOOPBACK: Final = "127.0.0.1"
 """Docker Desktop and rootless Docker have no route to containers, so node ports are published here."""
 NODE_PORTS: Final = range(30000, 32768)

@@ -7,7 +7,7 @@ import platform
 import re
 import shutil
 import subprocess
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
 from pathlib import Path
 from typing import Final
@@ -27,6 +27,8 @@ KUBERNETES: Final = {
     "kubelet": "kubernetes-node",
 }
 """The programs, and the package of conda-forge that has each."""
+_HELM_MODULES: Final = {3: "helm", 4: "helm4"}
+"""For each major version of Helm, the folder beside this file with the Go module that builds it."""
 _RECENT: Final = 30
 """The oldest minor version of a kubectl that knows all that is asked of it here."""
 
@@ -37,13 +39,17 @@ def kubernetes_version() -> str:
     Raises ClusterError if another one is asked for.
     """
     fetched = [f"v{version}" for version in ready_made.pinned("kubernetes-server")]
-    known = [*fetched, _required(HERE / "kubernetes", "k8s.io/kubernetes")]
-    asked = os.environ.get("SLUICE_KUBERNETES")
+    return _choose_version("SLUICE_KUBERNETES", [*fetched, _required(HERE / "kubernetes", "k8s.io/kubernetes")])
+
+
+def _choose_version(variable: str, known: Sequence[str]) -> str:
+    """The version in this environment variable, else the first one. Raises ClusterError if it is none of these."""
+    asked = os.environ.get(variable)
     if not asked:
         return known[0]
     version = f"v{asked.removeprefix('v')}"
     if version not in known:
-        raise ClusterError(f"SLUICE_KUBERNETES={asked}: there are {', '.join(known)} (the last one is built here)")
+        raise ClusterError(f"{variable}={asked}: there are {', '.join(known)}")
     return version
 
 
@@ -115,14 +121,33 @@ def kind() -> Path:
     return _built("kind", f"kind-{version}", ["sigs.k8s.io/kind"], ["kind"], "kind") / "kind"
 
 
+def helm_version(major: int | None = None) -> str:
+    """Such as ``v3.19.0``: ``$SLUICE_HELM``, else the first ready-made one, else the first one that is built here.
+
+    If that one isn't of the ``major`` version, it is the first that is.
+    Raises ClusterError if an unknown one is asked for.
+    """
+    fetched = [f"v{version}" for version in ready_made.pinned("kubernetes-helm")]
+    built = [_required(HERE / module, f"helm.sh/helm/v{number}") for number, module in _HELM_MODULES.items()]
+    known = [*fetched, *built]
+    chosen = _choose_version("SLUICE_HELM", known)
+    if major is None:
+        return chosen
+    return next(version for version in (chosen, *known) if version.startswith(f"v{major}."))
+
+
 @cache
-def helm() -> Path:
-    """Helm 3."""
-    for version in ready_made.pinned("kubernetes-helm"):
-        return _fetched(f"helm-v{version}", "kubernetes-helm", version, ["helm"]) / "helm"
-    version = _required(HERE / "helm", "helm.sh/helm/v3")
-    package = "helm.sh/helm/v3/cmd/helm"
-    return _built("helm", f"helm-{version}", [package], ["helm"], "Helm (about 2 min)") / "helm"
+def helm(major: int | None = None) -> Path:
+    """Helm, in the version that `helm_version` returns."""
+    version = helm_version(major)
+    number = version.removeprefix("v")
+    if number in ready_made.pinned("kubernetes-helm"):
+        return _fetched(f"helm-{version}", "kubernetes-helm", number, ["helm"]) / "helm"
+    major = int(number.partition(".")[0])
+    module = f"helm.sh/helm/v{major}"
+    variables = {f"{module}/internal/version.version": version}
+    title = f"Helm {number} (about 2 min)"
+    return _built(_HELM_MODULES[major], f"helm-{version}", [f"{module}/cmd/helm"], ["helm"], title, variables) / "helm"
 
 
 @cache

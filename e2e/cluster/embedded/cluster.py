@@ -5,6 +5,7 @@ from __future__ import annotations
 import http.client
 import json
 import os
+import re
 import sys
 import time
 from collections.abc import Callable
@@ -47,10 +48,14 @@ class Embedded:
         return binaries.kubectl()
 
     def up(self, nodes: int | None = None) -> None:
-        """Start the cluster unless it runs with so many nodes. One that is broken or half made is made anew."""
+        """Start the cluster unless it runs with so many nodes. One that is broken or half made is made anew.
+
+        Raises ClusterError if it runs with another version of Kubernetes than the one that is asked for.
+        """
         if self._ready.exists():
             Disasters().mend()  # in case a test of slow or broken networks was killed
         if self._runs(nodes):
+            self._refuse_other_version()
             return
         nodes = nodes or 1
         if not 1 <= nodes <= _ZONES:
@@ -118,6 +123,18 @@ class Embedded:
             say(f"  {error}")
             return False
         return True
+
+    def _refuse_other_version(self) -> None:
+        """Tests would pass on the version that runs, and seem to have passed on the one that is asked for."""
+        if not os.environ.get("SLUICE_KUBERNETES"):
+            return
+        asked = binaries.kubernetes_version()
+        running = Api(self._kubeconfig).get("/version")["gitVersion"]
+        if not re.match(rf"{re.escape(asked)}\b", running):
+            raise ClusterError(
+                f"SLUICE_KUBERNETES selects {asked}, but the embedded Kubernetes cluster is running {running}. "
+                "Remove it first with `make cluster-down`"
+            )
 
     def _start(self, nodes: list[Node]) -> None:
         network.make(self._state, len(nodes))

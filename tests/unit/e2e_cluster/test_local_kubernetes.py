@@ -11,12 +11,13 @@ import tarfile
 import time
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from e2e.cluster import kind, provider, state
-from e2e.cluster.embedded import binaries, image, packages, ready_made, volumes
+from e2e.cluster.embedded import binaries, cluster, image, packages, ready_made, volumes
 from e2e.cluster.embedded.processes import Processes, kill, wait_gone
 
 
@@ -201,11 +202,11 @@ def test_the_newest_ready_made_kubernetes_is_taken_unless_another_is_asked_for(m
     monkeypatch.setattr(platform, "machine", lambda: "x86_64")
     monkeypatch.delenv("SLUICE_KUBERNETES", raising=False)
     assert binaries.kubernetes_version() == "v1.34.3"
-    for asked in ("1.30.3", "v1.35.4"):
+    for asked in ("1.30.3", "v1.37.3"):
         monkeypatch.setenv("SLUICE_KUBERNETES", asked)
         assert binaries.kubernetes_version() == f"v{asked.removeprefix('v')}"
     monkeypatch.setenv("SLUICE_KUBERNETES", "1.29")
-    with pytest.raises(state.ClusterError, match=r"SLUICE_KUBERNETES=1\.29: there are v1\.34\.3, v1\.30\.3, v1\.35\.4"):
+    with pytest.raises(state.ClusterError, match=r"SLUICE_KUBERNETES=1\.29: there are v1\.34\.3, v1\.30\.3, v1\.37\.3"):
         binaries.kubernetes_version()
 
 
@@ -215,7 +216,54 @@ def test_on_other_processors_kubernetes_is_the_one_of_its_go_module(monkeypatch:
     module = (binaries.HERE / "kubernetes" / "go.mod").read_text()
     assert f"k8s.io/kubernetes {binaries.kubernetes_version()}" in module
     assert f"k8s.io/client-go => k8s.io/client-go v0.{binaries.kubernetes_version()[3:]}" in module
-    assert kind.NODE_IMAGE.startswith(f"kindest/node:{binaries.kubernetes_version().rpartition('.')[0]}.")
+
+
+def test_the_node_of_kind_is_between_the_ready_made_kubectl_and_the_built_one(monkeypatch):
+    monkeypatch.setattr(platform, "system", lambda: "Linux")
+    monkeypatch.delenv("SLUICE_KUBERNETES", raising=False)
+    monkeypatch.setattr(platform, "machine", lambda: "x86_64")
+    fetched = binaries.kubernetes_minor()
+    monkeypatch.setattr(platform, "machine", lambda: "aarch64")
+    built = binaries.kubernetes_minor()
+    assert fetched <= int(kind.NODE_IMAGE.split(".")[1]) <= built
+
+
+@pytest.mark.parametrize(
+    ("processor", "asked", "usual", "helm_3", "helm_4"),
+    [
+        ("x86_64", "", "v3.19.0", "v3.19.0", "v4.2.0"),
+        ("x86_64", "4.2.0", "v4.2.0", "v3.19.0", "v4.2.0"),
+        ("x86_64", "v4.3.3", "v4.3.3", "v3.19.0", "v4.3.3"),
+        ("aarch64", "", "v3.22.0", "v3.22.0", "v4.3.3"),
+    ],
+)
+def test_helm_is_the_one_that_is_asked_for_and_both_major_versions_are_there(
+    monkeypatch, processor, asked, usual, helm_3, helm_4
+):
+    monkeypatch.setattr(platform, "system", lambda: "Linux")
+    monkeypatch.setattr(platform, "machine", lambda: processor)
+    monkeypatch.setenv("SLUICE_HELM", asked)
+    assert binaries.helm_version() == usual
+    assert binaries.helm_version(3) == helm_3
+    assert binaries.helm_version(4) == helm_4
+
+
+def test_an_unknown_helm_is_rejected(monkeypatch):
+    monkeypatch.setenv("SLUICE_HELM", "4")
+    with pytest.raises(state.ClusterError, match=r"SLUICE_HELM=4: there are .*v4\.3\.3"):
+        binaries.helm_version()
+
+
+def test_a_running_kubernetes_is_not_taken_for_another_version(monkeypatch, tmp_path):
+    monkeypatch.setenv("SLUICE_STATE", str(tmp_path))
+    monkeypatch.setattr(cluster.Embedded, "_runs", lambda *_: True)
+    version = {"gitVersion": "v1.34.3"}
+    monkeypatch.setattr(cluster, "Api", lambda _: SimpleNamespace(get=lambda _: version))
+    monkeypatch.setenv("SLUICE_KUBERNETES", "1.37.3")
+    with pytest.raises(state.ClusterError, match=r"selects v1\.37\.3, but .* running v1\.34\.3.*make cluster-down"):
+        cluster.Embedded().up()
+    version["gitVersion"] = "v1.37.3"
+    cluster.Embedded().up()
 
 
 def test_all_programs_of_a_ready_made_kubernetes_are_pinned_in_the_same_versions() -> None:
