@@ -53,6 +53,7 @@ LONGEST: Final = (
     "cluster/test_broker_fencing.py",
     "user/test_logins.py",
     "worker/test_faults.py",
+    "chart/test_helm_4.py",
     "topic/test_topics.py",
     "clients with TLS",
     "user/test_tokens.py",

@@ -81,7 +81,9 @@ def test_an_upgrade_brings_the_crds_up_to_date(release: Release, api_client: cli
     extensions = client.ApiextensionsV1Api(api_client)
     old = [{"op": "remove", "path": "/spec/versions/0/additionalPrinterColumns/0"}]
     extensions.patch_custom_resource_definition("topics.sluice.dev", old)
-    release.upgrade({"replicas": 2})
+    # Helm 4 leaves a field to the client that has changed it, which is this test.
+    flags = ["--force-conflicts"] if binaries.helm_version().startswith("v4.") else []
+    release.upgrade({"replicas": 2}, *flags)
     crd = extensions.read_custom_resource_definition("topics.sluice.dev")
     assert crd.spec.versions[0].additional_printer_columns[0].name == "Cluster"
 

@@ -78,6 +78,7 @@ class TestRendered:
         """Set UPDATE_GOLDEN=1 to accept a change, and read the difference before it is committed."""
         golden = GOLDEN / f"chart-{'full' if values else 'defaults'}.yaml"
         bodies = [body for body in helm.render(values) if body["kind"] != "CustomResourceDefinition"]
+        bodies.sort(key=lambda body: body["kind"])  # Helm 3 and Helm 4 order the kinds differently
         text = yaml.safe_dump_all(bodies, sort_keys=False, width=120)
         if os.environ.get("UPDATE_GOLDEN"):
             golden.parent.mkdir(exist_ok=True)

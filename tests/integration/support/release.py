@@ -27,9 +27,12 @@ class Release:
         quick = {"webhook": {"timeoutSeconds": 1}} | (values or {})
         self._helm("install", self.name, str(CHART), *self._where, *arguments, values=quick)
 
-    def upgrade(self, values: Values | None = None) -> None:
+    def upgrade(self, values: Values | None = None, *arguments: str, chart: Path = CHART) -> None:
         quick = {"webhook": {"timeoutSeconds": 1}} | (values or {})
-        self._helm("upgrade", self.name, str(CHART), *self._where, values=quick)
+        self._helm("upgrade", self.name, str(chart), *self._where, *arguments, values=quick)
+
+    def roll_back(self) -> None:
+        self._helm("rollback", self.name, *self._where)
 
     def uninstall(self, *arguments: str) -> str:
         """Without hooks, unless told otherwise."""

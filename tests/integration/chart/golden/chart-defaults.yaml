@@ -1,16 +1,3 @@
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: sluice
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -466,6 +453,44 @@ rules:
   - release
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: chart-sluice-uninstall
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-2'
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - retentionholds
+  - erasures
+  - archives
+  verbs:
+  - get
+  - list
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: chart-sluice
@@ -486,115 +511,26 @@ subjects:
   namespace: chart
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
+kind: ClusterRoleBinding
 metadata:
-  name: sluice-own
-  namespace: chart
+  name: chart-sluice-uninstall
   labels:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/component: uninstall
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-rules:
-- apiGroups:
-  - coordination.k8s.io
-  resources:
-  - leases
-  verbs:
-  - create
-- apiGroups:
-  - coordination.k8s.io
-  resources:
-  - leases
-  resourceNames:
-  - sluice-operator
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - ''
-  resources:
-  - secrets
-  verbs:
-  - create
-- apiGroups:
-  - ''
-  resources:
-  - secrets
-  resourceNames:
-  - sluice-webhook
-  verbs:
-  - get
-  - patch
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: sluice-own
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-1'
 roleRef:
   apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: sluice-own
+  kind: ClusterRole
+  name: chart-sluice-uninstall
 subjects:
 - kind: ServiceAccount
-  name: sluice
+  name: sluice-uninstall
   namespace: chart
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: sluice-webhook
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-spec:
-  selector:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-  ports:
-  - name: webhook
-    port: 443
-    targetPort: webhook
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: sluice-metrics
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-    sluice.dev/metrics: 'true'
-spec:
-  clusterIP: None
-  selector:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-  ports:
-  - name: metrics
-    port: 8080
-    targetPort: metrics
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -741,6 +677,67 @@ spec:
             app.kubernetes.io/name: sluice
             app.kubernetes.io/instance: sluice
             app.kubernetes.io/component: operator
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '0'
+spec:
+  completionMode: Indexed
+  completions: 1
+  parallelism: 1
+  backoffLimit: 3
+  activeDeadlineSeconds: 180
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: uninstall
+        app.kubernetes.io/instance: sluice
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: sluice
+    spec:
+      restartPolicy: OnFailure
+      terminationGracePeriodSeconds: 5
+      serviceAccountName: sluice-uninstall
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+      - name: let-go
+        image: localhost/sluice/operator:0.5.0
+        imagePullPolicy: IfNotPresent
+        command:
+        - python3
+        - -m
+        - sluice.kube.remove_finalizers
+        env:
+        - name: SLUICE_WATCH_NAMESPACES
+          value: ''
+        - name: SLUICE_JOB
+          value: chart/sluice-uninstall
+        resources:
+          limits:
+            memory: 512Mi
+          requests:
+            cpu: 50m
+            memory: 128Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop:
+            - ALL
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
@@ -1097,6 +1094,192 @@ webhooks:
   sideEffects: None
   timeoutSeconds: 5
 ---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: sluice-own
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+rules:
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - create
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  resourceNames:
+  - sluice-operator
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  verbs:
+  - create
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  resourceNames:
+  - sluice-webhook
+  verbs:
+  - get
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-2'
+rules:
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  resourceNames:
+  - sluice-uninstall
+  verbs:
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: sluice-own
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: sluice-own
+subjects:
+- kind: ServiceAccount
+  name: sluice
+  namespace: chart
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-1'
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: sluice-uninstall
+subjects:
+- kind: ServiceAccount
+  name: sluice-uninstall
+  namespace: chart
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: sluice-webhook
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+spec:
+  selector:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+  ports:
+  - name: webhook
+    port: 443
+    targetPort: webhook
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: sluice-metrics
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+    sluice.dev/metrics: 'true'
+spec:
+  clusterIP: None
+  selector:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+  ports:
+  - name: metrics
+    port: 8080
+    targetPort: metrics
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-2'
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -1443,186 +1626,3 @@ webhooks:
     scope: Namespaced
   sideEffects: NoneOnDryRun
   timeoutSeconds: 5
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: sluice-uninstall
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-2'
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: chart-sluice-uninstall
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-2'
-rules:
-- apiGroups:
-  - sluice.dev
-  resources:
-  - messagingclusters
-  - topics
-  - consumergroups
-  - replayjobs
-  - users
-  - retentionholds
-  - erasures
-  - archives
-  verbs:
-  - get
-  - list
-  - patch
-- apiGroups:
-  - sluice.dev
-  resources:
-  - deletedtopics
-  verbs:
-  - get
-  - list
-  - patch
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: chart-sluice-uninstall
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-1'
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: chart-sluice-uninstall
-subjects:
-- kind: ServiceAccount
-  name: sluice-uninstall
-  namespace: chart
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: sluice-uninstall
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-2'
-rules:
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  resourceNames:
-  - sluice-uninstall
-  verbs:
-  - patch
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: sluice-uninstall
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-1'
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: sluice-uninstall
-subjects:
-- kind: ServiceAccount
-  name: sluice-uninstall
-  namespace: chart
----
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: sluice-uninstall
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '0'
-spec:
-  completionMode: Indexed
-  completions: 1
-  parallelism: 1
-  backoffLimit: 3
-  activeDeadlineSeconds: 180
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/component: uninstall
-        app.kubernetes.io/instance: sluice
-        app.kubernetes.io/managed-by: Helm
-        app.kubernetes.io/name: sluice
-    spec:
-      restartPolicy: OnFailure
-      terminationGracePeriodSeconds: 5
-      serviceAccountName: sluice-uninstall
-      securityContext:
-        runAsNonRoot: true
-        seccompProfile:
-          type: RuntimeDefault
-      containers:
-      - name: let-go
-        image: localhost/sluice/operator:0.5.0
-        imagePullPolicy: IfNotPresent
-        command:
-        - python3
-        - -m
-        - sluice.kube.remove_finalizers
-        env:
-        - name: SLUICE_WATCH_NAMESPACES
-          value: ''
-        - name: SLUICE_JOB
-          value: chart/sluice-uninstall
-        resources:
-          limits:
-            memory: 512Mi
-          requests:
-            cpu: 50m
-            memory: 128Mi
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities:
-            drop:
-            - ALL

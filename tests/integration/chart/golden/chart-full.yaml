@@ -1,67 +1,3 @@
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: sluice
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-spec:
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: sluice
-      app.kubernetes.io/instance: sluice
-      app.kubernetes.io/component: operator
-  policyTypes:
-  - Ingress
-  ingress:
-  - ports:
-    - port: webhook
-  - ports:
-    - port: metrics
-    from:
-    - podSelector: {}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: sluice
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-spec:
-  maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: sluice
-      app.kubernetes.io/instance: sluice
-      app.kubernetes.io/component: operator
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: sluice
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-  annotations:
-    a: b
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -304,6 +240,44 @@ rules:
   - release
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: chart-sluice-uninstall
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-2'
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - retentionholds
+  - erasures
+  - archives
+  verbs:
+  - get
+  - list
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: chart-sluice
@@ -324,605 +298,26 @@ subjects:
   namespace: chart
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
+kind: ClusterRoleBinding
 metadata:
-  name: sluice-own
-  namespace: chart
+  name: chart-sluice-uninstall
   labels:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/component: uninstall
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-rules:
-- apiGroups:
-  - coordination.k8s.io
-  resources:
-  - leases
-  verbs:
-  - create
-- apiGroups:
-  - coordination.k8s.io
-  resources:
-  - leases
-  resourceNames:
-  - sluice-operator
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - ''
-  resources:
-  - secrets
-  verbs:
-  - create
-- apiGroups:
-  - ''
-  resources:
-  - secrets
-  resourceNames:
-  - sluice-webhook
-  verbs:
-  - get
-  - patch
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: chart-sluice
-  namespace: chart-a
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-rules:
-- apiGroups:
-  - sluice.dev
-  resources:
-  - messagingclusters
-  - topics
-  - consumergroups
-  - replayjobs
-  - users
-  - retentionholds
-  - erasures
-  - archives
-  verbs:
-  - get
-  - list
-  - watch
-  - patch
-- apiGroups:
-  - sluice.dev
-  resources:
-  - replayjobs
-  verbs:
-  - delete
-- apiGroups:
-  - sluice.dev
-  resources:
-  - deletedtopics
-  verbs:
-  - get
-  - list
-  - watch
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - sluice.dev
-  resources:
-  - deletedtopics/status
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - sluice.dev
-  resources:
-  - messagingclusters/status
-  - topics/status
-  - consumergroups/status
-  - replayjobs/status
-  - users/status
-  - retentionholds/status
-  - erasures/status
-  - archives/status
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - sluice.dev
-  resources:
-  - messagingclusters/finalizers
-  - topics/finalizers
-  - consumergroups/finalizers
-  - replayjobs/finalizers
-  - users/finalizers
-  - retentionholds/finalizers
-  - erasures/finalizers
-  - archives/finalizers
-  verbs:
-  - update
-- apiGroups:
-  - apps
-  resources:
-  - statefulsets
-  verbs:
-  - get
-  - list
-  - watch
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - ''
-  resources:
-  - services
-  - secrets
-  - persistentvolumeclaims
-  verbs:
-  - get
-  - list
-  - watch
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - ''
-  resources:
-  - configmaps
-  verbs:
-  - get
-  - list
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
-  verbs:
-  - get
-  - create
-  - patch
-- apiGroups:
-  - networking.k8s.io
-  resources:
-  - networkpolicies
-  verbs:
-  - get
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - gateway.networking.k8s.io
-  resources:
-  - tlsroutes
-  verbs:
-  - get
-  - list
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - gateway.networking.k8s.io
-  resources:
-  - gateways
-  verbs:
-  - get
-- apiGroups:
-  - apps
-  resources:
-  - deployments
-  - daemonsets
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - cert-manager.io
-  resources:
-  - certificates
-  verbs:
-  - get
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - cert-manager.io
-  resources:
-  - certificaterequests
-  verbs:
-  - list
-- apiGroups:
-  - ''
-  resources:
-  - pods
-  verbs:
-  - get
-  - list
-  - watch
-  - patch
-  - delete
-- apiGroups:
-  - ''
-  resources:
-  - pods/log
-  verbs:
-  - get
-- apiGroups:
-  - ''
-  resources:
-  - pods/status
-  verbs:
-  - patch
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  verbs:
-  - get
-  - list
-  - watch
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - events.k8s.io
-  resources:
-  - events
-  verbs:
-  - create
-  - list
-- apiGroups:
-  - ''
-  resources:
-  - serviceaccounts
-  verbs:
-  - get
-- apiGroups:
-  - ''
-  resources:
-  - namespaces
-  verbs:
-  - get
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: chart-sluice
-  namespace: chart-b
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-rules:
-- apiGroups:
-  - sluice.dev
-  resources:
-  - messagingclusters
-  - topics
-  - consumergroups
-  - replayjobs
-  - users
-  - retentionholds
-  - erasures
-  - archives
-  verbs:
-  - get
-  - list
-  - watch
-  - patch
-- apiGroups:
-  - sluice.dev
-  resources:
-  - replayjobs
-  verbs:
-  - delete
-- apiGroups:
-  - sluice.dev
-  resources:
-  - deletedtopics
-  verbs:
-  - get
-  - list
-  - watch
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - sluice.dev
-  resources:
-  - deletedtopics/status
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - sluice.dev
-  resources:
-  - messagingclusters/status
-  - topics/status
-  - consumergroups/status
-  - replayjobs/status
-  - users/status
-  - retentionholds/status
-  - erasures/status
-  - archives/status
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - sluice.dev
-  resources:
-  - messagingclusters/finalizers
-  - topics/finalizers
-  - consumergroups/finalizers
-  - replayjobs/finalizers
-  - users/finalizers
-  - retentionholds/finalizers
-  - erasures/finalizers
-  - archives/finalizers
-  verbs:
-  - update
-- apiGroups:
-  - apps
-  resources:
-  - statefulsets
-  verbs:
-  - get
-  - list
-  - watch
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - ''
-  resources:
-  - services
-  - secrets
-  - persistentvolumeclaims
-  verbs:
-  - get
-  - list
-  - watch
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - ''
-  resources:
-  - configmaps
-  verbs:
-  - get
-  - list
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
-  verbs:
-  - get
-  - create
-  - patch
-- apiGroups:
-  - networking.k8s.io
-  resources:
-  - networkpolicies
-  verbs:
-  - get
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - gateway.networking.k8s.io
-  resources:
-  - tlsroutes
-  verbs:
-  - get
-  - list
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - gateway.networking.k8s.io
-  resources:
-  - gateways
-  verbs:
-  - get
-- apiGroups:
-  - apps
-  resources:
-  - deployments
-  - daemonsets
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - cert-manager.io
-  resources:
-  - certificates
-  verbs:
-  - get
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - cert-manager.io
-  resources:
-  - certificaterequests
-  verbs:
-  - list
-- apiGroups:
-  - ''
-  resources:
-  - pods
-  verbs:
-  - get
-  - list
-  - watch
-  - patch
-  - delete
-- apiGroups:
-  - ''
-  resources:
-  - pods/log
-  verbs:
-  - get
-- apiGroups:
-  - ''
-  resources:
-  - pods/status
-  verbs:
-  - patch
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  verbs:
-  - get
-  - list
-  - watch
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - events.k8s.io
-  resources:
-  - events
-  verbs:
-  - create
-  - list
-- apiGroups:
-  - ''
-  resources:
-  - serviceaccounts
-  verbs:
-  - get
-- apiGroups:
-  - ''
-  resources:
-  - namespaces
-  verbs:
-  - get
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: sluice-own
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: sluice-own
-subjects:
-- kind: ServiceAccount
-  name: sluice
-  namespace: chart
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: chart-sluice
-  namespace: chart-a
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: chart-sluice
-subjects:
-- kind: ServiceAccount
-  name: sluice
-  namespace: chart
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: chart-sluice
-  namespace: chart-b
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: chart-sluice
-subjects:
-- kind: ServiceAccount
-  name: sluice
-  namespace: chart
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: sluice-webhook
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-spec:
-  selector:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-  ports:
-  - name: webhook
-    port: 443
-    targetPort: webhook
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: sluice-metrics
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
-    sluice.dev/metrics: 'true'
   annotations:
-    scrape: 'yes'
-spec:
-  clusterIP: None
-  selector:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-  ports:
-  - name: metrics
-    port: 8080
-    targetPort: metrics
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-1'
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: chart-sluice-uninstall
+subjects:
+- kind: ServiceAccount
+  name: sluice-uninstall
+  namespace: chart
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -1081,6 +476,80 @@ spec:
             app.kubernetes.io/name: sluice
             app.kubernetes.io/instance: sluice
             app.kubernetes.io/component: operator
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '0'
+spec:
+  completionMode: Indexed
+  completions: 1
+  parallelism: 1
+  backoffLimit: 3
+  activeDeadlineSeconds: 180
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: uninstall
+        app.kubernetes.io/instance: sluice
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: sluice
+        team: kafka
+      annotations:
+        a: b
+    spec:
+      restartPolicy: OnFailure
+      terminationGracePeriodSeconds: 5
+      serviceAccountName: sluice-uninstall
+      imagePullSecrets:
+      - name: pull
+      priorityClassName: high
+      nodeSelector:
+        disk: ssd
+      affinity:
+        nodeAffinity: {}
+      tolerations:
+      - key: infra
+        operator: Exists
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+      - name: let-go
+        image: registry.example/sluice:1.2.3
+        imagePullPolicy: Always
+        command:
+        - python3
+        - -m
+        - sluice.kube.remove_finalizers
+        env:
+        - name: SLUICE_WATCH_NAMESPACES
+          value: chart-a,chart-b
+        - name: SLUICE_JOB
+          value: chart/sluice-uninstall
+        resources:
+          limits:
+            memory: 512Mi
+          requests:
+            cpu: 50m
+            memory: 128Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop:
+            - ALL
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
@@ -1513,6 +982,55 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: sluice
+      app.kubernetes.io/instance: sluice
+      app.kubernetes.io/component: operator
+  policyTypes:
+  - Ingress
+  ingress:
+  - ports:
+    - port: webhook
+  - ports:
+    - port: metrics
+    from:
+    - podSelector: {}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: sluice
+      app.kubernetes.io/instance: sluice
+      app.kubernetes.io/component: operator
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -2242,6 +1760,684 @@ spec:
           alert stops after one hour.
         runbook_url: https://docs.example/runbooks/SluiceAuditIncomplete.md
 ---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: sluice-own
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+rules:
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - create
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  resourceNames:
+  - sluice-operator
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  verbs:
+  - create
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  resourceNames:
+  - sluice-webhook
+  verbs:
+  - get
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: chart-sluice
+  namespace: chart-a
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - retentionholds
+  - erasures
+  - archives
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - replayjobs
+  verbs:
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters/status
+  - topics/status
+  - consumergroups/status
+  - replayjobs/status
+  - users/status
+  - retentionholds/status
+  - erasures/status
+  - archives/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters/finalizers
+  - topics/finalizers
+  - consumergroups/finalizers
+  - replayjobs/finalizers
+  - users/finalizers
+  - retentionholds/finalizers
+  - erasures/finalizers
+  - archives/finalizers
+  verbs:
+  - update
+- apiGroups:
+  - apps
+  resources:
+  - statefulsets
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - services
+  - secrets
+  - persistentvolumeclaims
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - get
+  - create
+  - patch
+- apiGroups:
+  - networking.k8s.io
+  resources:
+  - networkpolicies
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - gateway.networking.k8s.io
+  resources:
+  - tlsroutes
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - gateway.networking.k8s.io
+  resources:
+  - gateways
+  verbs:
+  - get
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  - daemonsets
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificates
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificaterequests
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - pods
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - pods/log
+  verbs:
+  - get
+- apiGroups:
+  - ''
+  resources:
+  - pods/status
+  verbs:
+  - patch
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - events.k8s.io
+  resources:
+  - events
+  verbs:
+  - create
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - serviceaccounts
+  verbs:
+  - get
+- apiGroups:
+  - ''
+  resources:
+  - namespaces
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: chart-sluice
+  namespace: chart-b
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - retentionholds
+  - erasures
+  - archives
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - replayjobs
+  verbs:
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters/status
+  - topics/status
+  - consumergroups/status
+  - replayjobs/status
+  - users/status
+  - retentionholds/status
+  - erasures/status
+  - archives/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters/finalizers
+  - topics/finalizers
+  - consumergroups/finalizers
+  - replayjobs/finalizers
+  - users/finalizers
+  - retentionholds/finalizers
+  - erasures/finalizers
+  - archives/finalizers
+  verbs:
+  - update
+- apiGroups:
+  - apps
+  resources:
+  - statefulsets
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - services
+  - secrets
+  - persistentvolumeclaims
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - get
+  - create
+  - patch
+- apiGroups:
+  - networking.k8s.io
+  resources:
+  - networkpolicies
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - gateway.networking.k8s.io
+  resources:
+  - tlsroutes
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - gateway.networking.k8s.io
+  resources:
+  - gateways
+  verbs:
+  - get
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  - daemonsets
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificates
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificaterequests
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - pods
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - pods/log
+  verbs:
+  - get
+- apiGroups:
+  - ''
+  resources:
+  - pods/status
+  verbs:
+  - patch
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - events.k8s.io
+  resources:
+  - events
+  verbs:
+  - create
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - serviceaccounts
+  verbs:
+  - get
+- apiGroups:
+  - ''
+  resources:
+  - namespaces
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-2'
+rules:
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  resourceNames:
+  - sluice-uninstall
+  verbs:
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: sluice-own
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: sluice-own
+subjects:
+- kind: ServiceAccount
+  name: sluice
+  namespace: chart
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: chart-sluice
+  namespace: chart-a
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: chart-sluice
+subjects:
+- kind: ServiceAccount
+  name: sluice
+  namespace: chart
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: chart-sluice
+  namespace: chart-b
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: chart-sluice
+subjects:
+- kind: ServiceAccount
+  name: sluice
+  namespace: chart
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-1'
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: sluice-uninstall
+subjects:
+- kind: ServiceAccount
+  name: sluice-uninstall
+  namespace: chart
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: sluice-webhook
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+spec:
+  selector:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+  ports:
+  - name: webhook
+    port: 443
+    targetPort: webhook
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: sluice-metrics
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+    sluice.dev/metrics: 'true'
+  annotations:
+    scrape: 'yes'
+spec:
+  clusterIP: None
+  selector:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+  ports:
+  - name: metrics
+    port: 8080
+    targetPort: metrics
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.5.0
+  annotations:
+    a: b
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-2'
+---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -2690,199 +2886,3 @@ webhooks:
     scope: Namespaced
   sideEffects: NoneOnDryRun
   timeoutSeconds: 5
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: sluice-uninstall
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-2'
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: chart-sluice-uninstall
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-2'
-rules:
-- apiGroups:
-  - sluice.dev
-  resources:
-  - messagingclusters
-  - topics
-  - consumergroups
-  - replayjobs
-  - users
-  - retentionholds
-  - erasures
-  - archives
-  verbs:
-  - get
-  - list
-  - patch
-- apiGroups:
-  - sluice.dev
-  resources:
-  - deletedtopics
-  verbs:
-  - get
-  - list
-  - patch
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: chart-sluice-uninstall
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-1'
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: chart-sluice-uninstall
-subjects:
-- kind: ServiceAccount
-  name: sluice-uninstall
-  namespace: chart
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: sluice-uninstall
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-2'
-rules:
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  resourceNames:
-  - sluice-uninstall
-  verbs:
-  - patch
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: sluice-uninstall
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '-1'
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: sluice-uninstall
-subjects:
-- kind: ServiceAccount
-  name: sluice-uninstall
-  namespace: chart
----
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: sluice-uninstall
-  namespace: chart
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: uninstall
-    app.kubernetes.io/managed-by: Helm
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-weight: '0'
-spec:
-  completionMode: Indexed
-  completions: 1
-  parallelism: 1
-  backoffLimit: 3
-  activeDeadlineSeconds: 180
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/component: uninstall
-        app.kubernetes.io/instance: sluice
-        app.kubernetes.io/managed-by: Helm
-        app.kubernetes.io/name: sluice
-        team: kafka
-      annotations:
-        a: b
-    spec:
-      restartPolicy: OnFailure
-      terminationGracePeriodSeconds: 5
-      serviceAccountName: sluice-uninstall
-      imagePullSecrets:
-      - name: pull
-      priorityClassName: high
-      nodeSelector:
-        disk: ssd
-      affinity:
-        nodeAffinity: {}
-      tolerations:
-      - key: infra
-        operator: Exists
-      securityContext:
-        runAsNonRoot: true
-        seccompProfile:
-          type: RuntimeDefault
-      containers:
-      - name: let-go
-        image: registry.example/sluice:1.2.3
-        imagePullPolicy: Always
-        command:
-        - python3
-        - -m
-        - sluice.kube.remove_finalizers
-        env:
-        - name: SLUICE_WATCH_NAMESPACES
-          value: chart-a,chart-b
-        - name: SLUICE_JOB
-          value: chart/sluice-uninstall
-        resources:
-          limits:
-            memory: 512Mi
-          requests:
-            cpu: 50m
-            memory: 128Mi
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities:
-            drop:
-            - ALL
