@@ -1,14 +1,17 @@
 """An archive that is older than ``keep``. Each day that it lives, all its points and topics are compared with Kafka."""
 
-from unittest.mock import patch
+import random
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
+from sluice.archive.keyrings import Keyrings
 from sluice.engine.archive import expiry
+from sluice.engine.archive.expired_object_deletion import DailyDeletions
 from sluice.plan.archive.expiry import plan_expiry
 from tests.simulation.history import story
 from tests.simulation.simulation import ViolationError
-from tests.simulation.subjects.ages.traffic import CUSTOMERS, LEDGER
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, HOUR, LEDGER, ORDERS
 from tests.simulation.subjects.archives.storage import ARCHIVE
 
 
@@ -47,6 +50,82 @@ def test_the_comparison_notices_an_expiry_that_takes_records_which_a_point_needs
 
     with patch.object(expiry, "plan_expiry", ignore_older_points), pytest.raises(ViolationError, match="within keep"):
         live_calmly(days=5)
+
+
+def test_a_version_that_vault_loses_after_an_erasures_job_is_added_again():
+    with story("ages", 1) as simulation:
+        simulation.erasures.erase(CUSTOMERS)
+        assert restore_vault_after_the_next_job(simulation) == [1, 2]
+
+
+def test_a_version_that_vault_loses_under_a_hold_is_added_again_when_the_hold_ends():
+    with story("ages", 1) as simulation:
+        simulation.erasures.erase(CUSTOMERS)
+        simulation.erasures.hold_or_release(CUSTOMERS)
+        assert restore_vault_after_the_next_job(simulation) == [1]
+        simulation.erasures.hold_or_release(CUSTOMERS)
+        (versions,) = simulation.archive.vault.versions.values()
+        assert simulation.archive.wait_until(lambda: 2 in versions, 60)
+
+
+def test_the_check_of_a_restored_vault_notices_an_operator_that_forgets_to_schedule_the_destruction():
+    forgetful = patch.object(Keyrings, "schedule_destruction", AsyncMock())
+    promise = "a version that Vault has lost is added"
+    with forgetful, pytest.raises(ViolationError, match=promise), story("ages", 1) as simulation:  # noqa: PT012
+        simulation.erasures.erase(CUSTOMERS)
+        restore_vault_after_the_next_job(simulation)
+
+
+def test_the_check_of_expired_objects_notices_an_operator_that_deletes_none_while_a_job_keeps_failing():
+    advance = DailyDeletions.advance
+
+    async def wait_for_success(deletions, scan, expired_at):
+        erasures = scan.archive.status.erasures
+        if erasures and erasures.error:
+            return ""
+        return await advance(deletions, scan, expired_at)
+
+    idle = patch.object(DailyDeletions, "advance", wait_for_success)
+    promise = "expired objects are deleted while ExpiredOnTime is true"
+    with idle, pytest.raises(ViolationError, match=promise), story("ages", 8) as simulation:  # noqa: PT012
+        make_a_job_fail_from_the_fourth_day(simulation)
+        for day in (4, 5, 6, 7):
+            simulation.days.live(traffic=day)
+
+
+def test_expired_objects_are_deleted_between_the_attempts_of_a_job_that_keeps_failing():
+    with story("ages", 8) as simulation:
+        make_a_job_fail_from_the_fourth_day(simulation)
+        simulation.days.live(traffic=4)
+        last_expired = f"commits/{simulation.archive.repository.catalog.first_commit - 1:020}"
+        assert last_expired in simulation.archive.bucket.objects
+        simulation.days.live(traffic=5)
+        assert simulation.get_condition(ARCHIVE, "ErasuresComplete")["reason"] == "WorkerFailed"
+        assert last_expired not in simulation.archive.bucket.objects
+
+
+def restore_vault_after_the_next_job(simulation):
+    """Vault loses the version that an Erasure has added. Returns the versions that Vault has afterwards."""
+    archive = simulation.archive
+    (versions,) = archive.vault.versions.values()
+    assert archive.wait_until(lambda: 2 in versions, 60)
+    simulation.days.pass_time(DAY + HOUR - simulation.now % DAY)
+    assert archive.wait_until(lambda: not simulation.get_status(ARCHIVE)["erasures"].get("after"), 60)
+    simulation.backups.restore()
+    return sorted(versions)
+
+
+def make_a_job_fail_from_the_fourth_day(simulation):
+    """After three days, the bucket loses the newest orders, and one of their customers is erased."""
+    for day in (1, 2, 3):
+        simulation.days.live(traffic=day)
+    simulation.traffic.begin_transaction()
+    simulation.traffic.end_transaction("commit")
+    simulation.days.pass_time(150)
+    newest = simulation.traffic.list_written(ORDERS, 0)[-1].record.offset
+    chance = random.Random(1)  # noqa: S311 - it has to be repeatable
+    simulation.losses.lose_pack(chance, lambda place, first, end: place == (ORDERS, 0) and first <= newest < end)
+    simulation.erasures.erase(ORDERS)
 
 
 def live_calmly(days):

@@ -125,10 +125,15 @@ class AgedArchive(Subject):
         self.simulation.notices.pop()  # a story's log would have little else
         return result, [json.loads(line) for line in result.stdout.splitlines()]
 
-    async def open(self, vault=None):
+    async def open(self, vault=None, bucket=None):
         """The archive as a process finds it that has only the bucket and the root key."""
         secret = SecretRootKey({"key": self._root_key.hex().encode()})
-        return await ArchiveRepository.open(self.bucket.open(), (vault or self.vault) if self.uses_vault else secret)
+        root_key = (vault or self.vault) if self.uses_vault else secret
+        return await ArchiveRepository.open((bucket or self.bucket).open(), root_key)
+
+    def copy_bucket(self):
+        """A bucket that keeps the objects that exist now."""
+        return MemoryBucket(objects=dict(self.bucket.objects))
 
     async def try_keyrings(self, vault=None):
         """The error with which the root key fails to open a keyring, or None."""

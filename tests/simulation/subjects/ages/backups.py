@@ -2,13 +2,22 @@
 
 import copy
 import itertools
+from typing import NamedTuple
 
-from tests.simulation.bucket import MemoryVault
+from tests.simulation.bucket import MemoryBucket, MemoryVault
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.storage import ARCHIVE
 
 _ROTATED = "RootKeyRotated"
 _NOTICE_SECONDS = 60
+
+
+class ErasedKey(NamedTuple):
+    """``bucket`` is a copy from the time of the Erasure, or from Vault's last destruction of a version after it."""
+
+    topic: str
+    customer: bytes
+    bucket: MemoryBucket
 
 
 class VaultBackups(Subject):
@@ -18,6 +27,13 @@ class VaultBackups(Subject):
 
     def prepare(self):
         self._backups, self._requests, self.was_asked = [], itertools.count(1), False
+        self._erased = []
+        self.simulation.archive.vault.before = self._note_request
+
+    def note_erasure(self, topic, customer):
+        simulation = self.simulation
+        if simulation.archive.uses_vault:
+            self._erased.append(ErasedKey(topic, customer, simulation.archive.copy_bucket()))
 
     def take(self):
         if self.simulation.archive.uses_vault:
@@ -30,8 +46,8 @@ class VaultBackups(Subject):
     def restore(self):
         """Restore Vault from the oldest backup that opens the archive. It has no version that isn't in use yet."""
         simulation, archive = self.simulation, self.simulation.archive
-        in_use, destruction = simulation.run(simulation.run(archive.open()).keyrings.read_destruction())
         (versions,) = archive.vault.versions.values()
+        in_use = self._find_version_in_use()
         lost = {number for number in versions if number > in_use}
         for number in lost:
             del versions[number]
@@ -42,9 +58,9 @@ class VaultBackups(Subject):
                 one.reason == _ROTATED for one in simulation.find_notices(ARCHIVE, since)
             )
 
-        # The manual: no destruction needs the version if a hold has postponed it, or if the Job found nothing to erase.
-        is_needed = destruction.due_ms or (simulation.get_status(ARCHIVE).get("erasures") or {}).get("after")
-        if lost and is_needed and not archive.wait_until(is_announced, _NOTICE_SECONDS):
+        if not lost or not (self._has_erased_records_to_destroy() or self._has_sluice_planned_destruction()):
+            return
+        if not archive.wait_until(is_announced, _NOTICE_SECONDS):
             details = (
                 f"Vault has versions {sorted(versions)}, and the status {simulation.get_status(ARCHIVE)['transitKey']}"
             )
@@ -73,6 +89,42 @@ class VaultBackups(Subject):
         if min(len(told), entries) < rotations:
             details = f"{rotations} rotations, {len(told)} Events and {entries} entries"
             simulation.violate("each rotation has an Event and an audit entry", details)
+
+    async def _note_request(self, action, _):
+        if action == "destroy_before":
+            bucket = self.simulation.archive.copy_bucket()
+            self._erased = [erased._replace(bucket=bucket) for erased in self._erased]
+
+    def _find_version_in_use(self):
+        """The lowest version up to which a backup has to go to open all keyrings."""
+        simulation = self.simulation
+        ((archive_id, versions),) = simulation.archive.vault.versions.items()
+        backup = {}
+        for number in sorted(versions):
+            backup[number] = versions[number]
+            if not simulation.run(simulation.archive.try_keyrings(MemoryVault(versions={archive_id: backup}))):
+                break
+        return max(backup)
+
+    def _has_erased_records_to_destroy(self):
+        """Whether the bucket has contained erased records since Vault last destroyed a version.
+
+        The manual: no destruction waits during a hold, or if the archive has none of the key's records.
+        """
+        erasures = self.simulation.erasures
+        return any(
+            self.simulation.run(erasures.list_packs_with(erased.topic, erased.customer, erased.bucket))
+            for erased in self._erased
+            if erased.topic != erasures.held
+        )
+
+    def _has_sluice_planned_destruction(self):
+        """Sluice's own plan can only add to what is expected of it, as for an Erasure whose Job will find nothing."""
+        simulation = self.simulation
+        repository = simulation.run(simulation.archive.open())
+        _, destruction = simulation.run(repository.keyrings.read_destruction())
+        erasures = simulation.get_status(ARCHIVE).get("erasures") or {}
+        return bool(destruction.due_ms or erasures.get("after"))
 
     def _open_with(self, taken, versions, promise):
         simulation = self.simulation

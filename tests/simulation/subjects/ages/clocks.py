@@ -15,17 +15,25 @@ POD_COMMAND = contextvars.ContextVar("pod_command", default=())
 
 
 class KnownPods(ReplayWorkers):
-    """Sets `POD_COMMAND`. It has no act, so that each act of a history is a day."""
+    """Sets `POD_COMMAND`. It has no act, so that each act of a history is a day.
+
+    Attributes:
+        after_exit: functions that get each container whose command has ended, and its termination message.
+    """
 
     end_pod = None
 
     def prepare(self):
         super().prepare()
+        self.after_exit = []
         run_command = self.controller._run_command
 
         async def run_known_command(container, command, volumes):
             POD_COMMAND.set(command)
-            return await run_command(container, command, volumes)
+            code, message = await run_command(container, command, volumes)
+            for hook in self.after_exit:
+                hook(container, message)
+            return code, message
 
         self.controller._run_command = run_known_command
 

@@ -53,6 +53,7 @@ class NightlyErasures(Subject):
         else:
             self.has_begun, self._open[key], self._begun[name, customer] = True, (name, customer), begun
             self.hidden.add((name, customer))
+            simulation.backups.note_erasure(name, customer)
 
     def forget_since(self, time):
         """The bucket has lost the Erasures from that time on. Returns their topics and keys."""
@@ -99,10 +100,11 @@ class NightlyErasures(Subject):
         if self.held:
             simulation.run(self._check_held_chunks())
 
-    async def _check_removal(self, name, customer):
-        """Read the chunks as they are stored, without the filter that hides erased keys from readers."""
+    async def list_packs_with(self, name, customer, bucket=None):
+        """The packs with a customer's values, read without the filter that hides erased keys from readers."""
         simulation = self.simulation
-        repository = await simulation.archive.open()
+        repository = await simulation.archive.open(bucket=bucket)
+        packs = []
         async for _, chunk in repository.catalog.stored_chunks(simulation.kafka.topics[name].id):
             try:
                 records = parse_batches(await repository.read_stored(chunk))
@@ -111,8 +113,13 @@ class NightlyErasures(Subject):
                     raise
                 continue
             if any(record.key == customer and record.value is not None for record in records):
-                details = f"{chunk.pack.name} has {customer} of {name}"
-                simulation.violate("records that an Erasure calls destroyed are in no chunk", details)
+                packs.append(chunk.pack.name)
+        return packs
+
+    async def _check_removal(self, name, customer):
+        for pack in await self.list_packs_with(name, customer):
+            details = f"{pack} has {customer} of {name}"
+            self.simulation.violate("records that an Erasure calls destroyed are in no chunk", details)
 
     async def _check_held_chunks(self):
         simulation, catalog = self.simulation, self.simulation.archive.repository.catalog

@@ -7,6 +7,9 @@ from tests.simulation.subjects.ages.clocks import POD_COMMAND
 from tests.simulation.subjects.ages.traffic import DAY
 from tests.simulation.subjects.archives.storage import ARCHIVE
 
+_ERASING = "sluice-archive-erase"
+_ATTEMPT_SECONDS = 30
+"""For a Job that fails at a lost pack, and the pass of the operator that removes the Job."""
 _STUCK_DAYS = 4
 _DELETION_SECONDS = 2 * DAY
 """The manual: the deletion starts an hour after the expiry. A Job may delay it by a day without a report."""
@@ -17,7 +20,7 @@ class StuckRewrites(Subject):
 
     Attributes:
         stuck_until: the time until which Jobs were last unable to write, or will be.
-        last_retry: the last time at which a Job ran again after a failure.
+        last_retry: the last time at which a Job ran again after it had failed at a pack that the bucket has lost.
     """
 
     name = "rewrites"
@@ -25,7 +28,11 @@ class StuckRewrites(Subject):
     def prepare(self):
         self.stuck_until, self._is_free, self._expired_since = 0.0, asyncio.Event(), {}
         self._is_free.set()
-        self.last_retry, self._last_attempt = 0.0, None
+        self.last_retry = 0.0
+        self._last_error = None
+        self._packs_after_attempt = set()
+        self._needless_packs = set()
+        self.simulation.workers.after_exit.append(self._note_attempt)
         self.simulation.archive.before_request.append(self._delay_write)
 
     @property
@@ -40,13 +47,13 @@ class StuckRewrites(Subject):
     def continue_if_due(self):
         if self.simulation.now >= self.stuck_until:
             self.heal()
-        status = self.simulation.get_status(ARCHIVE)
-        if not (status.get("erasures") or {}).get("error"):
-            self._last_attempt = None
-        elif status.get("rewriting") == "erase":
-            # The deletion runs in the hour between two attempts of a failing Job, but each jump skips that hour.
-            self.last_retry = self.simulation.now
-            self._check_retry(status["erasures"])
+        if self._find_erasing_job() and self.simulation.losses.is_named_in(self._last_error or ""):
+            self._await_end_of_attempt()
+
+    def check(self):
+        if self._needless_packs:
+            details = f"{sorted(self._needless_packs)}: {self._last_error}"
+            self.simulation.violate("a Job that keeps failing adds no copies", details)
 
     def heal(self):
         if self.is_stuck:
@@ -65,20 +72,36 @@ class StuckRewrites(Subject):
             if name.startswith("commits/") and name < first and (oldest.locked_until or 0) / 1000 < simulation.now
         }
         # Once a Job has ended, the deletion may still have to wait for the hour after an expiry.
-        freed = 0 if self.is_stuck else max(self.stuck_until, self.last_retry)
+        freed = 0 if self.is_stuck else self.stuck_until
         for name, since in self._expired_since.items():
             if simulation.now - max(since, freed) > _DELETION_SECONDS and said["status"] == "True":
                 details = f"{name} had expired by {simulation.write_date(since)}: {said}"
                 simulation.violate("expired objects are deleted while ExpiredOnTime is true", details)
 
-    def _check_retry(self, state):
-        """An attempt that fails for the same reason as the one before it has written nothing."""
+    def _await_end_of_attempt(self):
+        """The deletion runs in the hour between two attempts. A jump in the middle of an attempt would skip it."""
+        simulation = self.simulation
+        self.last_retry = simulation.now
+        simulation.archive.wait_until(lambda: self._find_erasing_job() is None, _ATTEMPT_SECONDS)
+        simulation.wait(1)
+
+    def _find_erasing_job(self):
+        """The UID of the Job that removes erased records, or None."""
+        for job in self.simulation.kubernetes.peek_all("Job"):
+            if job["metadata"]["labels"]["app.kubernetes.io/name"] == _ERASING:
+                return job["metadata"]["uid"]
+        return None
+
+    def _note_attempt(self, container, message):
+        """An attempt that fails for the same reason as the one before it must have written nothing."""
+        if container.job_uid != self._find_erasing_job():
+            return
+        error = message.get("error")
         packs = {name for name in self.simulation.archive.rewritten if name.startswith("packs/")}
-        before, packs_before = self._last_attempt or (state, packs)
-        self._last_attempt = state, packs
-        has_failed_again = before["error"] == state["error"] and before["after"] != state["after"]
-        if has_failed_again and packs - packs_before:
-            self.simulation.violate("a Job that keeps failing adds no copies", state["error"])
+        if error and error == self._last_error:
+            self._needless_packs |= packs - self._packs_after_attempt
+        self._last_error = error
+        self._packs_after_attempt = packs
 
     async def _delay_write(self, action, _):
         if action == "create" and "archive-maintenance" in POD_COMMAND.get():
