@@ -5,6 +5,7 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
+from sluice.archive import reencryption
 from sluice.archive.keyrings import Keyrings
 from sluice.engine.archive import expiry
 from sluice.engine.archive.expired_object_deletion import DailyDeletions
@@ -104,6 +105,19 @@ def test_expired_objects_are_deleted_between_the_attempts_of_a_job_that_keeps_fa
         assert last_expired not in simulation.archive.bucket.objects
 
 
+def test_a_job_that_keeps_failing_copies_the_days_before_a_lost_pack_only_once():
+    with story("ages", 8) as simulation:
+        fail_three_times_after_copying_a_day(simulation)
+        assert simulation.get_condition(ARCHIVE, "ErasuresComplete")["reason"] == "WorkerFailed"
+        assert any(name.startswith("packs/") for name in simulation.archive.rewritten)
+
+
+def test_the_check_of_failing_jobs_notices_a_job_that_copies_the_same_day_in_each_attempt():
+    careless = patch.object(reencryption, "_require_readable", AsyncMock())
+    with careless, pytest.raises(ViolationError, match="adds no copies"), story("ages", 8) as simulation:
+        fail_three_times_after_copying_a_day(simulation)
+
+
 def restore_vault_after_the_next_job(simulation):
     """Vault loses the version that an Erasure has added. Returns the versions that Vault has afterwards."""
     archive = simulation.archive
@@ -116,12 +130,31 @@ def restore_vault_after_the_next_job(simulation):
 
 
 def make_a_job_fail_from_the_fourth_day(simulation):
-    """After three days, the bucket loses the newest orders, and one of their customers is erased."""
     for day in (1, 2, 3):
         simulation.days.live(traffic=day)
+    erase_a_customer_of_a_lost_pack(simulation)
+
+
+def fail_three_times_after_copying_a_day(simulation):
+    """The Job's search of a day ends at the first erased record, so only the copying meets the lost pack."""
+    archive_orders(simulation)
+    simulation.days.pass_time(DAY)
+    archive_orders(simulation)
+    erase_a_customer_of_a_lost_pack(simulation)
+    simulation.wait(15)  # for the operator to plan the Job before midnight
+    for _ in range(3):
+        simulation.days.pass_time(16 * HOUR)
+        simulation.wait(15)
+
+
+def archive_orders(simulation):
     simulation.traffic.begin_transaction()
     simulation.traffic.end_transaction("commit")
     simulation.days.pass_time(150)
+
+
+def erase_a_customer_of_a_lost_pack(simulation):
+    archive_orders(simulation)
     newest = simulation.traffic.list_written(ORDERS, 0)[-1].record.offset
     chance = random.Random(1)  # noqa: S311 - it has to be repeatable
     simulation.losses.lose_pack(chance, lambda place, first, end: place == (ORDERS, 0) and first <= newest < end)
