@@ -17,6 +17,9 @@ from tests.support.object_store import SEAWEEDFS_ENVIRONMENT, SEAWEEDFS_OPTIONS,
 NAMESPACE: Final = "object-store"
 NAME: Final = "s3"
 PORT: Final = 8333
+_MASTER_GRPC_PORT: Final = "-master.port.grpc=19334"
+"""With the default port, SeaweedFS 4.18 spells its master's address in two ways. Its filer then connects twice, and
+the race between those connections can leave it in a busy loop that uses a whole core."""
 _LABELS: Final = {"app.kubernetes.io/name": "seaweedfs"}
 _SECRET_KEYS: Final = ("secret_key", "writer_secret_key")
 _LOADER: Final = "lib64/ld-linux-x86-64.so.2"
@@ -88,7 +91,7 @@ def _render_objects(image_name: str) -> list[Body]:
         "name": "seaweedfs",
         "image": image_name,
         "imagePullPolicy": "Never",
-        "args": [*SEAWEEDFS_OPTIONS, *options],
+        "args": [*SEAWEEDFS_OPTIONS, _MASTER_GRPC_PORT, *options],
         "env": [{"name": name, "value": value} for name, value in SEAWEEDFS_ENVIRONMENT.items()],
         "readinessProbe": {"tcpSocket": {"port": PORT}, "periodSeconds": 2},
         "volumeMounts": [{"name": name, "mountPath": f"/{name}"} for name in volumes],
