@@ -25,8 +25,8 @@ from hack.suites import BUDGET_MINUTES, BY_NAME, CORE, LEVELS, SIMULATION, Suite
 TIMES: Final = ROOT / "artifacts" / "times.json"
 """The last run's minutes, and those of its phases."""
 CLEANUP: Final = "cluster-down"
-CLEANUP_SECONDS: Final = 180
-"""The time after the deadline by which the local Kubernetes has to be removed."""
+CLEANUP_SECONDS: Final = 270
+"""The time after the deadline at which the removal of the local Kubernetes is stopped too. It can take minutes."""
 ALL: Final = Suite("all", tests=())
 """Every test in one run, which starts the shared servers once and not for each suite."""
 

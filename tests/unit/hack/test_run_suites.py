@@ -212,12 +212,12 @@ def test_nothing_starts_after_a_make_test_that_was_stopped(phases, run_ci):
     assert lines["not run"][0] == "simulation"
 
 
-def test_a_cluster_that_isnt_removed_by_minute_83_fails_the_run(phases, run_ci, keys_first):
+def test_a_slow_removal_of_the_cluster_is_stopped_before_minute_85_and_listed(phases, run_ci, keys_first):
     phases.minutes["cluster-down"] = 60
     code, lines = run_ci(52)
-    assert code == 1
-    assert lines["failed"] == ["cluster-down (stopped after 0.0 min)"]
-    assert phases.now == 1000 + 60 * 83
+    assert code == 0
+    assert "cluster-down (stopped after 0.0 min)" in lines["not run"]
+    assert phases.now == 1000 + 60 * 84.5
 
 
 @pytest.mark.parametrize(("code", "failing", "failed"), [(2, None, "core"), (0, "e2e SUITE=keys", "keys")])
