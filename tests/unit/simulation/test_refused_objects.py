@@ -202,3 +202,13 @@ def test_a_lost_broker_that_has_left_the_spec_is_replaced_although_the_removal_i
         assert [partition.place for partition in kafka.list_partitions(104)] == working
         assert "ScaleDownRefused" in {notice.reason for notice in simulation.notices}
         kafka.delete_topic("wide")
+
+
+def test_a_volume_whose_claim_is_being_deleted_is_reported_as_one_that_cannot_grow():
+    with story("production", SEED) as simulation:
+        simulation.volumes.set_limit(headroom=300)
+        simulation.evictions.delete_claim(node=101, time="2h")
+        simulation.cluster.wait(time="3m")
+        condition = simulation.get_condition(CLUSTER, "VolumesCanGrow")
+        assert (condition["status"], condition["reason"]) == ("False", "VolumeNotExpandable")
+        assert "data-demo-brokers-101" in condition["message"]

@@ -25,6 +25,7 @@ from sluice.plan.cluster.volume_growth import (
     complete_growth_plan,
     needs_new_pod,
     plan_growth,
+    report_deleted_claim,
     report_rejected_growth,
     summarize_growth,
 )
@@ -70,6 +71,11 @@ async def grow_volumes(
         plans[node.volume_claim] = complete_growth_plan(plan, volume, context.clock())
         if node.is_broker:
             left[cluster.namespace, cluster.name, str(node.id)] = plan.left
+    # Sluice doesn't update a deleted claim, so that of a removed pool may not have recorded the pool's limit.
+    for node in [*(node for node, _ in limits), *desired.leftover]:
+        claim = objects.get("PersistentVolumeClaim", node.volume_claim)
+        if claim is not None and "deletionTimestamp" in claim["metadata"] and objects.get("Pod", node.pod) is not None:
+            plans[node.volume_claim] = report_deleted_claim()
     context.metrics.replace(cluster.key, context.metrics.disk_growth_left, left)
     return [_report(context, cluster, plans, before)] if limits else []
 

@@ -165,6 +165,15 @@ def report_rejected_growth(size: str, error: str) -> GrowthPlan:
     )
 
 
+def report_deleted_claim() -> GrowthPlan:
+    """The outcome for a volume whose claim is being deleted. Its node may use it for a long time yet."""
+    message = (
+        "the claim is being deleted, so Sluice doesn't expand it. Move the node's replicas to other brokers, and then"
+        " delete its pod"
+    )
+    return GrowthPlan(trouble=Problem(Reason.VOLUME_NOT_EXPANDABLE, message))
+
+
 def complete_growth_plan(plan: GrowthPlan, volume: GrowingVolume, now: datetime) -> GrowthPlan:
     """Note in a plan whether the disk is measured, and where the limit is set if the node's pool is gone."""
     is_bound = (volume.claim.get("status") or {}).get("phase") == "Bound"
