@@ -9,11 +9,12 @@ import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 from e2e.support.environment import ROOT, run
-from hack.cache import locked
+from hack.cache import cached_folder
 
 FIRST: Final = "e05a022"
 """Commit of release 0.1.0."""
@@ -29,6 +30,8 @@ _REPORTED: Final = "0.1.0"
 _VERSIONS: Final = {FIRST: f"{_REPORTED}-{FIRST}", SECOND: f"{_REPORTED}-{SECOND}", THIRD: _REPORTED, FOURTH: "0.4.0"}
 """The version with which each release's images are built."""
 _VERSION: Final = "operator/sluice/__init__.py"
+_CHART: Final = "helm/sluice"
+_IMAGES: Final = "build/images"
 _CODECS: Final = {
     FIRST: ("replay/record_codec.c",),
     SECOND: ("worker/records/codec.c",),
@@ -39,7 +42,7 @@ _CODECS: Final = {
 
 @dataclass(frozen=True)
 class Release:
-    """The sources of a release, whose images are built."""
+    """The chart and the built images of a release."""
 
     folder: Path
     version: str
@@ -47,7 +50,7 @@ class Release:
     @property
     def chart(self) -> Path:
         """The chart as it was released."""
-        return self.folder / "helm" / "sluice"
+        return self.folder / _CHART
 
     @property
     def values(self) -> Mapping[str, Any]:
@@ -57,7 +60,7 @@ class Release:
     @property
     def archives(self) -> list[Path]:
         """The files of the images."""
-        built = json.loads((self.folder / "build" / "images" / "images.json").read_text())
+        built = json.loads((self.folder / _IMAGES / "images.json").read_text())
         return [self.folder / line["archive"] for line in built]
 
 
@@ -68,23 +71,29 @@ def is_known(commit: str) -> bool:
 
 
 def release(commit: str) -> Release:
-    """The release of a commit. Its images are built by its own tools, which takes minutes the first time.
+    """The release of a commit. Building it takes minutes, and a release never changes, so it is kept in the cache."""
+    version = _VERSIONS[commit]
+    folder = cached_folder(f"release-{commit}", version, partial(_build, commit))
+    return Release(folder, version)
+
+
+def _build(commit: str, target: Path) -> None:
+    """Build a release's images with its own tools, and put them into ``target`` with its chart.
 
     The first three releases' charts name the same tag for the brokers, so the third one's image serves all three.
     """
     folder = ROOT / "build" / "releases" / commit
-    version = _VERSIONS[commit]
+    shutil.rmtree(folder, ignore_errors=True)
+    unpack_release(commit, folder)
+    # Operators tell releases apart by their versions, and images have them in their names.
+    sources = folder / _VERSION
+    sources.write_text(sources.read_text().replace(f'"{_REPORTED}"', f'"{_VERSIONS[commit]}"'))
     images = ("operator",) if commit in (FIRST, SECOND) else ("operator", "broker:default")
-    with locked(f"release-{commit}"):
-        if not (folder / ".whole").exists():
-            shutil.rmtree(folder, ignore_errors=True)
-            unpack_release(commit, folder)
-            # Operators tell releases apart by their versions, and images have them in their names.
-            sources = folder / _VERSION
-            sources.write_text(sources.read_text().replace(f'"{_REPORTED}"', f'"{version}"'))
-            (folder / ".whole").touch()
-        run([sys.executable, "-m", "hack.images", *images], folder=folder, timeout=1800)
-    return Release(folder, version)
+    run([sys.executable, "-m", "hack.images", *images], folder=folder, timeout=1800)
+    for part in (_CHART, _IMAGES):
+        (target / part).parent.mkdir()
+        shutil.move(folder / part, target / part)
+    shutil.rmtree(folder)
 
 
 def unpack_release(commit: str, folder: Path) -> None:
