@@ -11,13 +11,14 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Generator, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from xdist.remote import Producer
 from xdist.scheduler import LoadScopeScheduling
 
-from e2e.cluster.state import kubeconfig_path
+from e2e.cluster.state import kubeconfig_path, state_folder
 from e2e.support import artifacts, objects
 from e2e.support.cluster import KafkaCluster
 from e2e.support.environment import SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, connect, prepare
@@ -97,10 +98,19 @@ def pytest_runtest_makereport(
 
 
 @pytest.fixture(scope="session")
-def environment() -> Environment:
-    """Kubernetes up, images in it, operator installed and ready. Replays get credentials that live for a minute."""
+def environment(testrun_uid: str) -> Environment:
+    """Kubernetes up, images in it, operator installed and ready. Replays get credentials that live for a minute.
+
+    Only the first worker of a run prepares it. The others would check every image and run Helm again for nothing.
+    """
+    values = {"replays": {"credentialsSeconds": 60}}
+    prepared_for = state_folder() / "prepared-for-run"
     with locked("e2e-prepare"):
-        return prepare({"replays": {"credentialsSeconds": 60}}, USUAL_IMAGES)
+        if prepared_for.exists() and prepared_for.read_text() == testrun_uid:
+            return replace(connect(), values=values)
+        prepared = prepare(values, USUAL_IMAGES)
+        prepared_for.write_text(testrun_uid)
+        return prepared
 
 
 @pytest.fixture(scope="session")

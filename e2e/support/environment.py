@@ -26,6 +26,7 @@ from e2e.cluster.state import kubeconfig_path
 from e2e.support.kubectl import SCRIPTS, Kubectl, KubectlError, WaitTimeoutError
 from e2e.support.waiting import PATIENCE
 from hack.cache import locked
+from sluice.versions import DEFAULT_KAFKA_VERSION
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 CHART: Final = ROOT / "helm" / "sluice"
@@ -84,6 +85,14 @@ def image_archive(part: str) -> Path:
     return next(ROOT / str(line["archive"]) for line in json.loads(IMAGES.read_text()) if part in line["name"])
 
 
+def _find_archive(image: str) -> Path:
+    """The archive of an image that is called as for ``hack.images``: ``operator``, or ``broker:`` and a version."""
+    if image == "operator":
+        return image_archive("/operator:")
+    version = image.removeprefix("broker:").replace("default", DEFAULT_KAFKA_VERSION)
+    return image_archive(f"-kafka-{version}")
+
+
 def image_names() -> list[str]:
     """Names of the built images."""
     return [line["name"] for line in json.loads(IMAGES.read_text())]
@@ -101,7 +110,7 @@ def connect() -> Environment:
 
 
 def prepare_kubernetes(images: Sequence[str] = ()) -> None:
-    """The local Kubernetes with our images; all of them are built unless some are named.
+    """The local Kubernetes with our images; all of them are built and loaded unless some are named.
 
     One of several workers of pytest never starts it: ``up`` would replace one that is slow to answer, under the others.
 
@@ -111,7 +120,7 @@ def prepare_kubernetes(images: Sequence[str] = ()) -> None:
     if "PYTEST_XDIST_WORKER" not in os.environ:
         run(up_command(), timeout=1800)
     run(images_command(*images), timeout=1800)
-    run(load_command())
+    run(load_command(*map(_find_archive, images)))
 
 
 def prepare(values: Mapping[str, Any] | None = None, images: Sequence[str] = ()) -> Environment:
