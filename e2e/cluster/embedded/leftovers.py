@@ -15,6 +15,8 @@ from e2e.cluster.embedded.processes import Processes, kill, wait_gone
 from e2e.cluster.state import ClusterError, remove_state
 
 _DETACH = 2  # MNT_DETACH of umount(2)
+_REMOVERS = 24
+"""Threads that remove files. On ext4 with ``discard`` and no journal, each removal waits for the disk."""
 
 
 def exist(state: Path) -> bool:
@@ -48,8 +50,16 @@ def _remove_images(state: Path) -> None:
     """Remove what images were unpacked to: the end of a container's mount would write it all to the disk first."""
     parts = ("snapshotter.v1.overlayfs", "content.v1.content")
     folders = [folder for part in parts for folder in state.glob(f"node-*/containerd/io.containerd.{part}")]
-    with ThreadPoolExecutor() as pool:  # it mostly waits for the disk
+    with ThreadPoolExecutor(_REMOVERS) as pool:
+        removals = [pool.submit(_remove_files, parent, names) for top in folders for parent, _, names in os.walk(top)]
+        for removal in removals:
+            removal.result()
         list(pool.map(shutil.rmtree, folders))
+
+
+def _remove_files(folder: str, names: list[str]) -> None:
+    for name in names:
+        os.unlink(os.path.join(folder, name))
 
 
 def _mounts_below(state: Path) -> list[str]:
