@@ -61,7 +61,8 @@ def test_the_readme_finds_records_among_the_demos_flights(solo: KafkaCluster, sp
     space.apply([objects.topic(SOURCE, solo.reference, partitions=6), objects.user(user, solo.reference, acls=acls)])
     space.wait_ready("topic", SOURCE)
     space.wait_ready("user.sluice.dev", user)
-    events = flights.within(flights.load(), datetime(2013, 1, 31, tzinfo=UTC), datetime(2013, 2, 3, tzinfo=UTC))
+    winter = flights.events(row for row in flights.read_rows() if row["month"] in ("1", "2"))
+    events = flights.within(winter, datetime(2013, 1, 31, tzinfo=UTC), datetime(2013, 2, 3, tzinfo=UTC))
     data.produce(solo.client(), SOURCE, events, lambda _: None)
 
     section = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Find the records")[2]
