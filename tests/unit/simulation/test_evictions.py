@@ -115,6 +115,15 @@ def test_a_hung_broker_may_be_evicted_and_no_other_node(seed, node):
         assert simulation.is_ready(CLUSTER)
 
 
+def test_a_hung_broker_that_votes_may_be_evicted_while_another_broker_has_no_machine():
+    with story("production", 1002785) as simulation:
+        simulation.evictions.hang(node=0, time="3h")
+        simulation.outages.lose_machine(node=101, time="3h")
+        simulation.cluster.wait(time="3m")
+        assert 0 in list_evictable(simulation)
+        assert not {1, 2, 100} & set(list_evictable(simulation))
+
+
 def test_hung_brokers_of_a_pool_that_has_left_the_spec_may_be_evicted():
     with story("production", FOUR_BROKERS) as simulation:
         simulation.changes.set_throttle(rate=2**20)

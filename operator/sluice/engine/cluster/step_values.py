@@ -380,7 +380,8 @@ class NodeDecision:
 
         They also wait while no broker is ready, since Kafka isn't asked about the other nodes then.
         """
-        awaited = kafka.fenced - {node.id for node in self.view.nodes if node.idle or node.hung}
+        # `plan_budget` judges the nodes that don't work. One of them may be gone for good.
+        awaited = kafka.fenced - {node.id for node in self.view.nodes if node.idle or not node.is_working}
         asked = kafka.description is not None or bool(kafka.unreachable)
         return isinstance(self.step, RecordUpgrade) or bool(self.cold or awaited) or not asked
 

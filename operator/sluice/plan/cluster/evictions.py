@@ -93,7 +93,9 @@ def plan_budget(
         return EvictionBudget(is_open=True, unprotected=unused)
     # The machine may be why a node lags or is unready. Only one node: two may have records that no third has.
     if unready:
-        candidates = unready if len(unready) == 1 and unready[0] in broken else []
+        # The checks count on none of the unused nodes, so it makes no difference when those are evicted.
+        protected = [node for node in unready if node.id not in unused]
+        candidates = protected if len(protected) == 1 and protected[0] in broken else []
     else:
         candidates = list(find_lagging_nodes(needed, kafka))
         if any(node.is_pinned for node in needed):

@@ -64,6 +64,21 @@ def test_an_unready_node_that_votes_may_be_evicted_only_if_the_quorum_can_spare_
     assert plan_budget(NO_EVICTIONS, nodes, kafka(brokers=2, seen=quorum(behind=behind))) == budget
 
 
+@pytest.mark.parametrize(
+    ("health", "in_sync", "budget"),
+    [
+        (NodeHealth.STUCK, {0, 1}, only(2, 3)),
+        (NodeHealth.STUCK, {0, 2}, only(3)),
+        (NodeHealth.STARTING, {0, 1}, NO_EVICTIONS),
+    ],
+)
+def test_a_broken_broker_that_kafka_does_without_is_no_reason_to_keep_a_hung_voter(health, in_sync, budget) -> None:
+    nodes = [*NODES[:2], replace(NODES[2], hung=True), replace(STARTING, health=health)]
+    state = kafka(partition("orders", {0, 1, 2}, in_sync), brokers=2)
+    assert plan_budget(NO_EVICTIONS, nodes, state) == budget
+    assert tighten_budget(budget, nodes) == budget
+
+
 def test_without_a_quorum_the_last_running_controller_may_not_be_evicted() -> None:
     waiting = replace(node(0, stale=False, health=NodeHealth.STARTING), overdue=True)
     without_machine = [node(id_, stale=False, health=NodeHealth.STUCK) for id_ in (1, 2)]
