@@ -163,14 +163,27 @@ def _peers(env: Mapping[str, str], name: str) -> tuple[NetworkPolicyPeer, ...]:
         return ()
     try:
         peers = TypeAdapter(tuple[NetworkPolicyPeer, ...]).validate_json(text)
-        for block in (peer.ip_block for peer in peers if peer.ip_block):
-            for cidr in (block.cidr, *block.except_):
-                if "/" not in cidr:
-                    raise ValueError(f"{cidr!r} is not a valid CIDR range, such as 10.0.0.0/16")
-                ip_network(cidr, strict=False)
+        return tuple(map(_with_canonical_ranges, peers))
     except ValueError as error:
         raise ValueError(f"{name} (networkPolicy.operatorPeers of the chart): {error}") from error
-    return peers
+
+
+def _with_canonical_ranges(peer: NetworkPolicyPeer) -> NetworkPolicyPeer:
+    """Older versions of Kubernetes read ``10.0.0.1/16`` as ``10.0.0.0/16``, and newer ones refuse it."""
+    if peer.ip_block is None:
+        return peer
+    given = peer.given()
+    block = given["ipBlock"]
+    block["cidr"] = _parse_range(block["cidr"])
+    if "except" in block:
+        block["except"] = [_parse_range(cidr) for cidr in block["except"]]
+    return NetworkPolicyPeer.model_validate(given)
+
+
+def _parse_range(cidr: str) -> str:
+    if "/" not in cidr:
+        raise ValueError(f"{cidr!r} is not a valid CIDR range, such as 10.0.0.0/16")
+    return str(ip_network(cidr, strict=False))
 
 
 def _integer(env: Mapping[str, str], name: str, default: int, least: int = 1) -> int:

@@ -71,3 +71,12 @@ def test_credentials_live_for_longer_than_it_takes_to_show_them() -> None:
 def test_a_peer_that_would_spoil_every_network_policy_is_refused_at_the_start(cidr: str) -> None:
     with pytest.raises(ValueError, match=f"operatorPeers.*{cidr}"):
         Settings.from_environment({"SLUICE_OPERATOR_PEERS": f'[{{"ipBlock": {{"cidr": "{cidr}"}}}}]'})
+
+
+def test_a_peer_with_a_machines_address_in_its_range_is_written_as_every_kubernetes_accepts_it() -> None:
+    peers = '[{"ipBlock": {"cidr": "10.0.0.1/16", "except": ["10.0.3.7/24"]}}, {"podSelector": {}}]'
+    settings = Settings.from_environment({"SLUICE_NAMESPACE": "s", "SLUICE_OPERATOR_PEERS": peers})
+    assert [peer.given() for peer in settings.operator_peers] == [
+        {"ipBlock": {"cidr": "10.0.0.0/16", "except": ["10.0.3.0/24"]}},
+        {"podSelector": {}},
+    ]
