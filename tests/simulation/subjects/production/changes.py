@@ -33,6 +33,8 @@ class Changes(Subject):
         """Since the cluster was last settled: Sluice's restarts by node, and the changes that need one by group."""
         self._needed_by_all = 0
         self._phase, self._is_rollback_due = None, False
+        self._stalled = set()
+        """Since the cluster was last settled: the names of the brokers that stopped copying on a new revision."""
         self._has_stalled_in_upgrade = False
         self._last_start = 0
         self.racks_came_later = False
@@ -160,7 +162,7 @@ class Changes(Subject):
     def note_stall(self, node):
         """If a broker stops copying while it runs a change that isn't complete, that change may be the cause."""
         if self._restarts[node]:
-            self._is_rollback_due = True
+            self._stalled.add(self._cluster.nodes.processes[node].name.removesuffix("-0"))
             self._has_stalled_in_upgrade = True
 
     def _note_stop(self, process):
@@ -187,8 +189,8 @@ class Changes(Subject):
         phase, self._phase = self._phase, upgrade.get("phase")
         if self._phase == phase or self._phase != "RollingBack":
             return
-        if not self._is_rollback_due:
-            details = "; ".join(upgrade.get("evidence", ()))
+        details = "; ".join(upgrade.get("evidence", ()))
+        if not self._is_rollback_due and not any(name in details for name in self._stalled):
             self._cluster.report("an upgrade is rolled back only if the new revision is at fault", details)
         else:
             self._needed_by_all += 2  # back, and later forward again for the changes that weren't at fault
@@ -197,6 +199,7 @@ class Changes(Subject):
         if self._cluster.is_settled():
             self._restarts.clear()
             self._needed.clear()
+            self._stalled.clear()
             self._needed_by_all = 0
             self._is_rollback_due = bool(self._list_broken())
 
