@@ -86,7 +86,7 @@ async def reconcile_own_cluster(world: World, kafka_id: str) -> None:
     assert cluster is not None
     observed = cluster.status.model_copy(update={"cluster_id": kafka_id, "conditions": []})
     restore = await ClusterRestores(world.context).advance(
-        cluster, observed, has_kafka=True, readiness=RestoreReadiness()
+        cluster, observed, has_kafka=True, assess_readiness=RestoreReadiness
     )
     own = ClusterReadiness(True, Reason.READY, "Kafka is running")
     status = complete_status(cluster, observed, own, restore, None, world.now)

@@ -41,7 +41,7 @@ async def _reconcile_without_nodes(self: ClusterReconciler, cluster: Cluster) ->
     admin = await self._context.clusters.admin_of(cluster.key)
     kafka_id = (await admin.describe_cluster()).cluster_id
     observed = cluster.status.model_copy(update={"cluster_id": kafka_id, "conditions": []})
-    restore = await self._restores.advance(cluster, observed, has_kafka=True, readiness=RestoreReadiness())
+    restore = await self._restores.advance(cluster, observed, has_kafka=True, assess_readiness=RestoreReadiness)
     closure = await check_closure(self._context, cluster, has_kafka=True)
     own = ClusterReadiness(True, Reason.READY, "Kafka is running")
     status = complete_status(cluster, observed, own, restore, closure, self._context.clock())

@@ -118,7 +118,7 @@ async def report_external(
     notes += surveys.list_warnings(cluster.key)
     message = join_sentences([describe_external_cluster(cluster, len(description.brokers)), *notes])
     own = ClusterReadiness(True, Reason.READY, message)
-    restore = await restores.advance(cluster, observed, has_kafka=True, readiness=RestoreReadiness())
+    restore = await restores.advance(cluster, observed, has_kafka=True, assess_readiness=RestoreReadiness)
     closure = await check_closure(context, cluster, has_kafka=True)
     status = complete_status(cluster, observed, own, restore, closure, context.clock())
     await conditions.write_status(context, cluster, status)

@@ -379,8 +379,8 @@ class ClusterReconciler:
     async def _advance_restore(self, cluster: Cluster, objects: ClusterObjects, report: ClusterReport) -> RestoreResult:
         """Take the next step of a restore or a standby, which includes its promotion."""
         status = build_observed_status(cluster, report)
-        readiness = assess_restore_readiness(replace(cluster, status=status), objects, report)
-        return await self._restores.advance(cluster, status, has_kafka=report.has_kafka, readiness=readiness)
+        assess = partial(assess_restore_readiness, replace(cluster, status=status), objects, report)
+        return await self._restores.advance(cluster, status, has_kafka=report.has_kafka, assess_readiness=assess)
 
     async def _answer_previews(self, cluster: Cluster, objects: ClusterObjects, report: ClusterReport) -> bool:
         """Answer a request for the preview of a rebalance. Return whether traffic is still being measured for it."""

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final, NamedTuple
@@ -108,20 +109,26 @@ class ClusterRestores:
             await self._actions.restores.withdraw_unused_key(cluster)
 
     async def advance(
-        self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, readiness: RestoreReadiness
+        self,
+        cluster: Cluster,
+        observed: MessagingClusterStatus,
+        *,
+        has_kafka: bool,
+        assess_readiness: Callable[[], RestoreReadiness],
     ) -> RestoreResult:
         """Take the next steps of a cluster's restore or standby, up to a promotion. A failure is part of the result.
 
         Args:
             observed: the status of the nodes and of Kafka, as this reconciliation has found them.
             has_kafka: Kafka answers requests, which it may do although the cluster isn't ready.
+            assess_readiness: is called only if the cluster has a restore or a standby.
 
         Raises:
             ChangedError: the cluster was changed in the meantime.
             NotLeaderError: this replica may no longer write.
         """
         try:
-            outcome = await self._take_steps(cluster, observed, has_kafka=has_kafka, readiness=readiness)
+            outcome = await self._take_steps(cluster, observed, has_kafka=has_kafka, assess_readiness=assess_readiness)
         except (ChangedError, NotLeaderError):
             raise
         except Exception as error:  # noqa: BLE001 - the rest of the cluster's status doesn't depend on this step
@@ -131,7 +138,12 @@ class ClusterRestores:
         return _summarize(cluster, outcome)
 
     async def _take_steps(
-        self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, readiness: RestoreReadiness
+        self,
+        cluster: Cluster,
+        observed: MessagingClusterStatus,
+        *,
+        has_kafka: bool,
+        assess_readiness: Callable[[], RestoreReadiness],
     ) -> _RestoreOutcome:
         previous = _find_previous_restore(cluster, observed)
         state = find_state_in_status(previous)
@@ -145,7 +157,9 @@ class ClusterRestores:
             return _RestoreOutcome(unfinished, Reason.RESTORE_BLOCKED, stalled=True)
         self._whole.pop(cluster.key, None)
         if has_kafka and observed.cluster_id:
-            outcome = await self._run_actions(cluster, observed, observed.cluster_id, state, readiness=readiness)
+            outcome = await self._run_actions(
+                cluster, observed, observed.cluster_id, state, readiness=assess_readiness()
+            )
         else:
             outcome = await self._wait_for_kafka(cluster, observed)
         self._publish_new_phase(cluster, previous, outcome.restore)

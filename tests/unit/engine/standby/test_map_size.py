@@ -2,9 +2,12 @@
 
 import random
 from datetime import timedelta
+from unittest.mock import patch
 
 import pytest
 
+from sluice.engine.cluster import external
+from sluice.engine.restore.step import RestoreReadiness
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.standby import map_size
@@ -92,6 +95,17 @@ async def test_a_true_copy_is_kept_with_a_warning_until_the_archive_has_been_ver
     assert not world.deleted_topics
     await change_handover(world, primary=PrimaryReport(is_recently_verified=True))
     assert "offset map" not in str((await follow(world)).get("warnings"))
+    assert world.deleted_topics == ["prices"]
+
+
+@pytest.mark.usefixtures("any_map_is_large")
+@story
+async def test_a_true_copy_is_kept_while_the_standbys_brokers_could_not_take_the_refill(world):
+    await grow_map(world)
+    with patch.object(external, "RestoreReadiness", return_value=RestoreReadiness(can_copy=False)):
+        await follow(world)
+    assert not world.deleted_topics
+    await follow(world)
     assert world.deleted_topics == ["prices"]
 
 
