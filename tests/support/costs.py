@@ -6,10 +6,11 @@ import os
 import time
 from collections import defaultdict
 from collections.abc import Generator
-from pathlib import Path
 from typing import Final
 
 import pytest
+
+from hack.process_status import list_processes
 
 SHOWN: Final = 20
 _PROPERTY: Final = "CPU seconds, and seconds"
@@ -22,14 +23,9 @@ def used() -> float:
     """CPU seconds of this process and of all that it started, also of those that have ended."""
     children: dict[int, list[int]] = defaultdict(list)
     ticks: dict[int, int] = {}
-    for stat in Path("/proc").glob("[0-9]*/stat"):
-        try:
-            fields = stat.read_text().rpartition(")")[2].split()
-        except OSError:  # it has ended since
-            continue
-        process = int(stat.parent.name)
-        children[int(fields[1])].append(process)
-        ticks[process] = sum(map(int, fields[11:15]))
+    for status in list_processes():
+        children[status.parent].append(status.pid)
+        ticks[status.pid] = status.cpu_ticks
     found = [os.getpid()]
     for process in found:
         found += children[process]

@@ -12,6 +12,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from e2e.support.waiting import wait_until
+from hack.process_status import list_processes
 
 _taken: set[int] = set()
 
@@ -122,11 +123,4 @@ def server_listens(process: Process, url: str) -> bool:
 
 def _group_lives(group: int) -> bool:
     """Whether a process of the group hasn't ended, be it that nobody has collected it yet."""
-    for stat in Path("/proc").glob("[0-9]*/stat"):
-        try:
-            state, _parent, of = stat.read_text().rpartition(")")[2].split()[:3]
-        except OSError:  # it has ended since
-            continue
-        if int(of) == group and state not in "ZX":
-            return True
-    return False
+    return any(process.group == group and process.is_running for process in list_processes())

@@ -16,13 +16,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from hack.process_status import read_process
+
 SELDOM_COLLECTED: Final = {"GOGC": "300"}
 """Programs of Go collect garbage when there is three times as much as is in use, which is little here."""
 _MARK: Final = "SLUICE_EMBEDDED_CLUSTER"
 _LONGEST_EXEC: Final = 10.0
 """Seconds."""
-_ENV_START: Final = 47
-"""Place in ``/proc/<pid>/stat``, counted from the state on."""
 
 
 class Processes:
@@ -108,8 +108,8 @@ def _environment(pid: int) -> bytes:
     try:
         while not (found := (folder / "environ").read_bytes()) and time.monotonic() < deadline:
             (folder / "exe").readlink()  # raises for a zombie and for the kernel's own
-            env_start = (folder / "stat").read_text().rpartition(")")[2].split()[_ENV_START]
-            if env_start != "0":  # it really has none
+            process = read_process(pid)
+            if process is None or process.environment_address:  # it really has none
                 return (folder / "environ").read_bytes()
             time.sleep(0.001)
     except OSError:
@@ -145,8 +145,5 @@ def wait_gone(still_there: Iterable[int], timeout: float = 10) -> None:
 
 
 def _runs(pid: int) -> bool:
-    try:
-        stat = Path(f"/proc/{pid}/stat").read_text()
-    except OSError:
-        return False
-    return stat.rpartition(")")[2].split()[0] not in "ZX"
+    process = read_process(pid)
+    return process is not None and process.is_running
