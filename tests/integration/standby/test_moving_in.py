@@ -1,6 +1,7 @@
-"""The steps of ``docs/guides/move-in.md``, with both clusters in one namespace and under one operator.
+"""Moving in from a Kafka cluster that Sluice doesn't run.
 
-The old cluster has an authorizer, and Sluice's user there has only the ACLs that the manual lists.
+The first test follows ``docs/guides/move-in.md``, with both clusters in one namespace and under one operator. Its old
+cluster has an authorizer, and Sluice's user there has only the ACLs that the manual lists.
 """
 
 from __future__ import annotations
@@ -11,7 +12,6 @@ from pathlib import Path
 
 import pytest
 import yaml
-from confluent_kafka import Producer
 
 from e2e.support import kafka as clients
 from e2e.support.checker import by_partition, check
@@ -23,7 +23,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding, NewTopic
 from tests.integration.support import guides
-from tests.integration.support.regions import AUTHORIZER, Region, Regions
+from tests.integration.support.regions import AUTHORIZER, Region, Regions, begin_transaction, open_regions
 from tests.integration.support.replay import wait_for_leaders
 from tests.integration.support.world import CLUSTER
 from tests.support.kafka import JAVA_OPTIONS, KafkaCluster, start_cluster
@@ -33,6 +33,8 @@ pytestmark = pytest.mark.timeout(1400)
 
 OLD, APP, TOPIC, PASSWORD = "old", "billing", "billing.Invoices", "secret"
 """`APP` is the name of the application's user, group and transactional id."""
+QUIET = "shop-quiet"
+"""The topic, group and transactional id in the cluster without ACLs."""
 RETENTION = ("retention.ms", "123456789")
 QUOTAS = {"producer_byte_rate": 1e6}
 _OWN_TOPIC = ("Create", "Describe", "DescribeConfigs", "Read", "Write", "AlterConfigs")
@@ -98,15 +100,6 @@ def log_in(kafka: KafkaCluster) -> clients.Config:
 
 async def write(kafka: KafkaCluster, numbers: range) -> None:
     await asyncio.to_thread(clients.produce, log_in(kafka), TOPIC, numbered(len(numbers), start=numbers.start))
-
-
-def begin_transaction(kafka: KafkaCluster) -> Producer:
-    producer = Producer(log_in(kafka) | {"transactional.id": APP, "transaction.timeout.ms": 900_000})
-    producer.init_transactions(PATIENCE)
-    producer.begin_transaction()
-    producer.produce(TOPIC, b"never committed")
-    assert producer.flush(PATIENCE) == 0
-    return producer
 
 
 async def list_principals(kafka: KafkaCluster) -> set[str]:
@@ -187,7 +180,8 @@ async def import_objects(new: Region) -> list[Key]:
 
 
 async def test_an_application_moves_with_its_records_offsets_and_password(old: KafkaCluster, regions: Regions) -> None:
-    await asyncio.to_thread(lambda: begin_transaction(old).abort_transaction(PATIENCE))  # so that offsets differ
+    aborted = await asyncio.to_thread(begin_transaction, log_in(old), TOPIC, APP)
+    await asyncio.to_thread(aborted.abort_transaction, PATIENCE)  # so that offsets differ
     await write(old, range(100))
     await consume(old, 30)
 
@@ -210,7 +204,7 @@ async def test_an_application_moves_with_its_records_offsets_and_password(old: K
     assert "--clients-stopped" not in await new.run_command("standby", "show", CLUSTER)
     await write(old, range(100, 200))
     await consume(old, 120)
-    await asyncio.to_thread(begin_transaction, old)
+    await asyncio.to_thread(begin_transaction, log_in(old), TOPIC, APP)
     assert "the previous primary is closed" in await new.run_command("standby", "switchover", CLUSTER)
     await wait_for_reason(regions, imported, "Ready")
     regions.primary = new
@@ -247,3 +241,39 @@ async def test_an_application_moves_with_its_records_offsets_and_password(old: K
     await regions.wait_for_restore_point()
     await wait_for_reason(regions, [world.cluster, new.archive, *imported], "Ready")
     assert [len(records) for records in await read(new.kafka)] == [220, 10]
+
+
+async def test_moving_in_from_a_kafka_cluster_without_acls_waits_for_stopped_clients_and_open_transactions(
+    kubeconfig: Path, s3: S3Server, tmp_path: Path
+) -> None:
+    async with open_regions(kubeconfig, s3, tmp_path, external=True) as regions:
+        old = regions.primary
+        await old.create_topic(QUIET)
+        await old.write(QUIET, range(100))
+        await regions.start_standby()
+        new = regions.standby
+        status = await regions.wait_for_standby(lambda now: now.get("stopClientsBecause"), "clients have to be stopped")
+        assert "authorizer" in status["stopClientsBecause"]
+
+        async def is_refused() -> bool:
+            message = (await new.world.status(new.world.cluster))["restore"]["message"]
+            return "clientsStopped" in message and (await new.world.condition(new.world.cluster))[1] == "RestoreBlocked"
+
+        await regions.request_promotion("Switchover")
+        await regions.wait(is_refused, "the switchover requires clientsStopped")
+
+        async def waits_for_transaction() -> bool:
+            return "transaction" in (await regions.wait_for_handover(old, stage="Closing"))["message"]
+
+        await old.write(QUIET, range(100, 120))
+        await old.commit(QUIET, QUIET, 110)
+        forgotten = await asyncio.to_thread(begin_transaction, old.super_user, QUIET, QUIET)
+        await regions.request_promotion("Switchover", clientsStopped=True)
+        await regions.wait(waits_for_transaction, "the primary reports the open transaction")
+        await asyncio.to_thread(forgotten.commit_transaction, PATIENCE)
+        await regions.finish_promotion()
+        check(by_partition(await new.read(QUIET)), by_partition(await old.read(QUIET)), "moved from an open cluster")
+        assert await new.read_next(QUIET, QUIET) == b"110"
+
+        await old.write(QUIET, range(120, 125))
+        await regions.wait_for_previous_primary(state="MayBeOpen", strandedOffsets=5)

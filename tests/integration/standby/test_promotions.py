@@ -1,6 +1,6 @@
 """Switchovers and failovers between real brokers, with an operator for each side.
 
-Most tests share one archive. Each of them starts with the primary that the previous test has left, and a standby.
+The tests share one archive. Each of them starts with the primary that the previous test has left, and a standby.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ from e2e.support.cluster import numbered
 from e2e.support.region_clients import RegionClients, count_violations
 from e2e.support.waiting import PATIENCE
 from sluice.api.objects import key_of
-from tests.integration.support.regions import Region, Regions, open_regions
-from tests.integration.support.world import CLUSTER, Body
+from tests.integration.support.regions import Region, Regions, begin_transaction, open_regions
+from tests.integration.support.world import CLUSTER
 from tests.support.object_store import S3Server
 from tests.support.processes import free_port
 from tests.support.relay import Relay
@@ -65,22 +65,6 @@ async def ensure_standby(regions: Regions) -> None:
     await regions.wait_for_standby(lambda status: not status.get("switchoverBlockers"), "nothing blocks a switchover")
 
 
-async def wait_for_handover(regions: Regions, region: Region, **expected: object) -> Body:
-    async def read() -> Body | None:
-        handover = (await region.world.status(region.archive)).get("handover", {})
-        return handover if expected.items() <= handover.items() else None
-
-    return dict(await regions.wait(read, f"the Archive reports {expected}"))
-
-
-async def wait_for_previous_primary(regions: Regions, **expected: object) -> Body:
-    async def read() -> Body | None:
-        previous = (await regions.primary.read_standby()).get("previousPrimary", {})
-        return previous if expected.items() <= previous.items() else None
-
-    return dict(await regions.wait(read, f"the new primary reports {expected}"))
-
-
 @asynccontextmanager
 async def run_clients(regions: Regions, history: History) -> AsyncIterator[dict[Region, RegionClients]]:
     """Run the application in both regions, and finally check the primary's topic against the complete history."""
@@ -105,15 +89,6 @@ async def run_clients(regions: Regions, history: History) -> AsyncIterator[dict[
     assert await regions.primary.read_next(QUIET, QUIET) == b"42"
 
 
-def begin_transaction(config: clients.Config, topic: str) -> Producer:
-    producer = Producer(config | {"transactional.id": topic, "transaction.timeout.ms": 900_000, "log_level": 0})
-    producer.init_transactions(PATIENCE)
-    producer.begin_transaction()
-    producer.produce(topic, b"in a transaction")
-    producer.flush(PATIENCE)
-    return producer
-
-
 async def test_a_cancelled_switchover_opens_the_primary_again_and_never_opens_the_standby(
     regions: Regions, history: History
 ) -> None:
@@ -121,12 +96,12 @@ async def test_a_cancelled_switchover_opens_the_primary_again_and_never_opens_th
     async with run_clients(regions, history) as both:
         await standby.kubelet.stop()  # without its worker, the standby can't finish
         await regions.request_promotion("Switchover")
-        await wait_for_handover(regions, primary, stage="Closed")
+        await regions.wait_for_handover(primary, stage="Closed")
         await regions.wait(lambda: both[primary].errors["TOPIC_AUTHORIZATION_FAILED"], "the primary rejects writes")
         written = len(both[primary].acknowledged)
 
         await standby.patch_cluster({"restoreFrom": {"promote": None}})
-        await wait_for_handover(regions, primary, stage="Open")
+        await regions.wait_for_handover(primary, stage="Open")
         standby.kubelet.start()
         await regions.wait(lambda: len(both[primary].acknowledged) > written, "the primary accepts writes again")
     assert (both[standby].acknowledged, both[standby].consumed) == ([], [])
@@ -139,7 +114,7 @@ async def test_a_switchover_under_load_loses_nothing_and_aborts_an_open_transact
 ) -> None:
     old, new = regions.primary, regions.standby
     async with run_clients(regions, history) as both:
-        unfinished = await asyncio.to_thread(begin_transaction, both[old].config, QUIET)
+        unfinished = await asyncio.to_thread(begin_transaction, both[old].config, QUIET, QUIET)
         await new.run_command("standby", "switchover", CLUSTER)
         await regions.finish_promotion()
         with pytest.raises(KafkaException):
@@ -147,7 +122,7 @@ async def test_a_switchover_under_load_loses_nothing_and_aborts_an_open_transact
     own = both[new].name.encode()
     copied = [read for read in await new.read(BUSY) if not (read.value or b"").startswith(own)]
     check(by_partition(copied), by_partition(await old.read(BUSY)), "a switchover under load")
-    await wait_for_previous_primary(regions, state="Closed", strandedOffsets=0)
+    await regions.wait_for_previous_primary(state="Closed", strandedOffsets=0)
 
     async def has_finished() -> bool:
         ready = [(await region.world.condition(region.world.cluster))[0] for region in (old, new)]
@@ -213,15 +188,15 @@ async def test_after_a_failover_the_old_primary_is_closed_and_the_printed_replay
 
     await new.run_command("standby", "failover", CLUSTER, "--reason", "INC-4711")
     await regions.finish_promotion()
-    await wait_for_previous_primary(regions, state="MayBeOpen")
+    await regions.wait_for_previous_primary(state="MayBeOpen")
     check(by_partition(await new.read(STRANDED)), archived, "a failover")
     assert await new.read_next(QUIET, QUIET) == b"42"
 
     await old.recover()
-    previous = await wait_for_previous_primary(regions, state="Closed", strandedOffsets=30)
+    previous = await regions.wait_for_previous_primary(state="Closed", strandedOffsets=30)
     ends = clients.end_offsets(old.super_user, STRANDED)
     ranges = [{"topic": STRANDED, "partition": n, "start": starts[n], "end": ends[n]} for n in sorted(ends)]
-    assert previous["stranded"] == (await wait_for_handover(regions, old, strandedOffsets=30))["stranded"] == ranges
+    assert previous["stranded"] == (await regions.wait_for_handover(old, strandedOffsets=30))["stranded"] == ranges
     with pytest.raises(clients.ProduceError, match=r"(?i)authorization"):
         await asyncio.to_thread(clients.produce, await old.read_client_config(), STRANDED, numbered(1))
 
@@ -240,39 +215,3 @@ async def test_after_a_failover_the_old_primary_is_closed_and_the_printed_replay
     old.kill_operator()
     new.start_operator()
     check(by_partition(await new.read(STRANDED)), by_partition(await old.read(STRANDED)), "stranded by a failover")
-
-
-async def test_moving_in_from_a_kafka_cluster_without_acls_waits_for_stopped_clients_and_open_transactions(
-    kubeconfig: Path, s3: S3Server, tmp_path: Path
-) -> None:
-    async with open_regions(kubeconfig, s3, tmp_path, external=True) as regions:
-        old = regions.primary
-        await old.create_topic(QUIET)
-        await old.write(QUIET, range(100))
-        await regions.start_standby()
-        new = regions.standby
-        status = await regions.wait_for_standby(lambda now: now.get("stopClientsBecause"), "clients have to be stopped")
-        assert "authorizer" in status["stopClientsBecause"]
-
-        async def is_refused() -> bool:
-            message = (await new.world.status(new.world.cluster))["restore"]["message"]
-            return "clientsStopped" in message and (await new.world.condition(new.world.cluster))[1] == "RestoreBlocked"
-
-        await regions.request_promotion("Switchover")
-        await regions.wait(is_refused, "the switchover requires clientsStopped")
-
-        async def waits_for_transaction() -> bool:
-            return "transaction" in (await wait_for_handover(regions, old, stage="Closing"))["message"]
-
-        await old.write(QUIET, range(100, 120))
-        await old.commit(QUIET, QUIET, 110)
-        forgotten = await asyncio.to_thread(begin_transaction, old.super_user, QUIET)
-        await regions.request_promotion("Switchover", clientsStopped=True)
-        await regions.wait(waits_for_transaction, "the primary reports the open transaction")
-        await asyncio.to_thread(forgotten.commit_transaction, PATIENCE)
-        await regions.finish_promotion()
-        check(by_partition(await new.read(QUIET)), by_partition(await old.read(QUIET)), "moved from an open cluster")
-        assert await new.read_next(QUIET, QUIET) == b"110"
-
-        await old.write(QUIET, range(120, 125))
-        await wait_for_previous_primary(regions, state="MayBeOpen", strandedOffsets=5)

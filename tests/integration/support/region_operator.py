@@ -27,7 +27,12 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.cluster.readiness import ClusterReadiness
 from sluice.worker.archiver.assignment import WriterAssignment
 
+_PROMOTED_AGAIN: Final = READY_AGAIN
+"""Seconds between reconciliations of a promoted cluster, each of which reads the previous primary's reports."""
 _QUICK: Final = {
+    f"{__name__}._PROMOTED_AGAIN": 5.0,
+    "sluice.engine.archive.bucket.AGAIN_SECONDS": 3.0,
+    "sluice.engine.archive.handover.steps.AGAIN_SECONDS": 3.0,
     "sluice.engine.archive.writer.WriterAssignment": partial(WriterAssignment, commit_seconds=3.0),
     "sluice.engine.standby.reconciler._GROUPS_EVERY": timedelta(seconds=5),
 }
@@ -46,7 +51,7 @@ async def _reconcile_without_nodes(self: ClusterReconciler, cluster: Cluster) ->
     own = ClusterReadiness(True, Reason.READY, "Kafka is running")
     status = complete_status(cluster, observed, own, restore, closure, self._context.clock())
     await conditions.write_status(self._context, cluster, status)
-    return Outcome(READY_AGAIN)
+    return Outcome(_PROMOTED_AGAIN if cluster.spec.restore_from else READY_AGAIN)
 
 
 async def _read_loopback_settings(self: KafkaClients, cluster: Cluster) -> ConnectionSettings:

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
-from confluent_kafka import Consumer, KafkaError, KafkaException
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
 from confluent_kafka import TopicPartition as ClientPartition
 
 from e2e.support import kafka as clients
@@ -186,6 +186,12 @@ class Regions:
 
     async def start_region(self, *, external: bool = False, follows: bool = False) -> Region:
         """Start a region with an empty Kafka cluster. An ``external`` one has neither TLS nor an authorizer."""
+        region = await self._prepare_region(external=external, follows=follows)
+        await region.recover()
+        return region
+
+    async def _prepare_region(self, *, external: bool, follows: bool) -> Region:
+        """A region whose operator and pods aren't running yet."""
         self._count += 1
         folder, config = self.folder / f"region-{self._count}", _BROKER | ({} if external else AUTHORIZER)
         async with AsyncExitStack() as stack:
@@ -199,7 +205,6 @@ class Regions:
             if not external:
                 await _complete_managed_cluster(world, kafka)
             await self._apply_archive(world)
-            await region.recover()
             self._open[region] = stack.pop_all()
         return region
 
@@ -225,8 +230,10 @@ class Regions:
     async def start_standby(self, *, external: bool = False) -> None:
         """Replace the other region with a new standby, and wait until it follows the primary."""
         await self.close(self.primary)
-        await self.wait_for_restore_point()
-        self.standby = await self.start_region(external=external, follows=True)
+        since = time.time()  # the primary takes the restore point while the standby's broker starts
+        self.standby = await self._prepare_region(external=external, follows=True)
+        await self.wait_for_restore_point(since)
+        await self.standby.recover()
         await self.wait_for_state("Following")
 
     async def wait(self, condition: Callable[[], Any], what: str | Callable[[], str], pause: float = 1.0) -> Any:
@@ -259,9 +266,28 @@ class Regions:
         """Wait until the standby is in this state."""
         return await self.wait_for_standby(lambda status: status["state"] == state, f"the standby is {state}")
 
-    async def wait_for_restore_point(self) -> None:
-        """Wait for a restore point that is taken after this call."""
-        world, now_ms = self.primary.world, time.time() * 1000
+    async def wait_for_handover(self, region: Region, **expected: object) -> Body:
+        """Wait until ``status.handover`` of a region's Archive has these fields, and return it."""
+
+        async def read() -> Body | None:
+            handover = (await region.world.status(region.archive)).get("handover", {})
+            return handover if expected.items() <= handover.items() else None
+
+        return dict(await self.wait(read, f"the Archive reports {expected}"))
+
+    async def wait_for_previous_primary(self, **expected: object) -> Body:
+        """Wait until the primary reports these fields about the cluster that it has replaced, and return them all."""
+
+        async def read() -> Body | None:
+            previous = (await self.primary.read_standby()).get("previousPrimary", {})
+            return previous if expected.items() <= previous.items() else None
+
+        return dict(await self.wait(read, f"the new primary reports {expected}"))
+
+    async def wait_for_restore_point(self, since: float | None = None) -> None:
+        """Wait for a restore point that is taken after the Unix time ``since``, or else after this call."""
+        world = self.primary.world
+        since_ms = (since or time.time()) * 1000
 
         async def is_taken() -> bool:
             if "writerSince" not in await world.status(self.primary.archive):
@@ -270,7 +296,7 @@ class Regions:
             world.index.put(await world.body(self.primary.archive))
             repository = await world.context.archives.open(world.context.archives.find(world.namespace, ARCHIVE))
             found = await repository.catalog.find_point()
-            return found is not None and found.point is not None and found.point.time_ms > now_ms
+            return found is not None and found.point is not None and found.point.time_ms > since_ms
 
         await self.wait(is_taken, "a new restore point")
 
@@ -309,6 +335,18 @@ class Regions:
         status = await self.wait_for_state("Promoted")
         self.primary, self.standby = self.standby, self.primary
         return status
+
+
+def begin_transaction(config: clients.Config, topic: str, transactional_id: str) -> Producer:
+    """A producer with an open transaction that contains one record."""
+    producer = Producer(
+        config | {"transactional.id": transactional_id, "transaction.timeout.ms": 900_000, "log_level": 0}
+    )
+    producer.init_transactions(PATIENCE)
+    producer.begin_transaction()
+    producer.produce(topic, b"in a transaction")
+    assert producer.flush(PATIENCE) == 0
+    return producer
 
 
 async def _complete_managed_cluster(world: World, kafka: KafkaCluster) -> None:
