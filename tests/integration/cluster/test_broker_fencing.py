@@ -80,7 +80,8 @@ async def until_in_sync(admin: KafkaAdmin) -> None:
             and len(brokers.active_brokers) == 3
         )
 
-    await eventually(whole, "all replicas are in sync")
+    # Frequent requests would take CPU time from the node that is starting.
+    await eventually(whole, "all replicas are in sync", pause=0.3)
 
 
 async def is_fenced(admin: KafkaAdmin, node: RunningNode) -> bool:

@@ -126,7 +126,8 @@ async def test_the_operator_waits_for_crds_that_lack_none_of_its_fields(
 ) -> None:
     """What is written there would be dropped without a word."""
     assert find_unserved_fields(await outside.kube.schemas(API_VERSION)) == []
-    earlier = copy.deepcopy(crds()["messagingclusters.sluice.dev.yaml"])
+    current = crds()["messagingclusters.sluice.dev.yaml"]
+    earlier = copy.deepcopy(current)
     del earlier["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"]["properties"]["finalize"]
     await outside.kube.apply(earlier)
     try:
@@ -137,17 +138,17 @@ async def test_the_operator_waits_for_crds_that_lack_none_of_its_fields(
         async def told() -> bool:
             return "would drop MessagingCluster.status.finalize" in (tmp_path / "one.log").read_text()
 
-        await eventually(noticed)
+        await eventually(noticed, pause=0.5)  # each request returns the schemas of all kinds
         with running_replica(kubeconfig, outside.namespace, tmp_path) as replica:
             await eventually(told, seconds=120)
             assert not await replica.ready()
             assert await outside.status(Key("MessagingCluster", outside.namespace, CLUSTER)) == {
                 "observedGeneration": -1
             }
-            await put_back(outside)
+            await outside.kube.apply(current)
             await eventually(replica.ready, seconds=120)
     finally:
-        await put_back(outside)
+        await outside.kube.apply(current)
 
 
 def test_every_kind_gets_the_field() -> None:
