@@ -272,7 +272,7 @@ groups:
           max by (kind, namespace, name, type) (
             sluice_object_condition_failing{
               kind=~"Topic|ConsumerGroup|Archive", status="Unknown", type!~"SchemaReady|SnapshotsTaken|Verified|Locked",
-              reason!~"Paused|ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded"
+              reason!~"ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded"
             }
           )
             and on (kind, namespace, name) sluice_object_ready == 1

@@ -1310,7 +1310,7 @@ spec:
         runbook_url: https://docs.example/runbooks/SluiceObjectNotReady.md
     - alert: SluiceCheckUnknown
       expr: "max by (kind, namespace, name, type) (\n  sluice_object_condition_failing{\n    kind=~\"Topic|ConsumerGroup|Archive\"\
-        , status=\"Unknown\", type!~\"SchemaReady|SnapshotsTaken|Verified|Locked\",\n    reason!~\"Paused|ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded\"\
+        , status=\"Unknown\", type!~\"SchemaReady|SnapshotsTaken|Verified|Locked\",\n    reason!~\"ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded\"\
         \n  }\n)\n  and on (kind, namespace, name) sluice_object_ready == 1\n"
       for: 30m
       labels:

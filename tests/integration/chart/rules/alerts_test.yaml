@@ -602,6 +602,10 @@ tests:
         values: '1x70'
       - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="empty",reason="Ready"}'
         values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="paused",type="CeilingKept",status="Unknown",reason="Paused"}'
+        values: '1x70'
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="paused",reason="Paused"}'
+        values: '1x70'
       - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="away",type="Readable",status="Unknown",reason="KafkaUnreachable"}'
         values: '1x70'
       - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="away",type="WithoutGaps",status="Unknown",reason="KafkaUnreachable"}'
@@ -615,6 +619,8 @@ tests:
         eval_time: 65m
         exp_samples:
           - labels: '{alertname="SluiceCheckUnknown", name="blind"}'
+            value: 1
+          - labels: '{alertname="SluiceCheckUnknown", name="paused"}'
             value: 1
           - labels: '{alertname="SluiceObjectNotReady", name="away"}'
             value: 1
