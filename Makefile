@@ -51,6 +51,7 @@ suites: ## The names of all suites as JSON, for the jobs of the hosted workflow
 # The nightly workflow runs the next five targets.
 new-seeds: venv ## Histories of the simulation that haven't run before (SEED=1 HISTORIES=10: chosen ones)
 	$(PYTHON) -m tests.simulation --seed $(SEED) --histories $(HISTORIES)
+	$(PYTHON) -m tests.simulation --seed $(SEED) --histories $$(( ($(HISTORIES) + 4) / 5 )) --theme production small
 
 verify-coverage: venv ## Repeat the histories in drawn.tsv; fails if one had to be replaced or removed
 	$(PYTHON) -m tests.simulation.coverage --verify
