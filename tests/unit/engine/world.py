@@ -391,7 +391,7 @@ class World:
             {"id": n, "name": f"{CLUSTER.name}-{pool}-{n}", "pool": pool, "ready": True, "current": True}
             for n in self.kafka.brokers
         ]
-        self.merge(CLUSTER, {"status": {"nodes": nodes}})
+        self.merge(CLUSTER, {"status": {"nodes": nodes, "brokers": len(nodes)}})
         ca = _create_operator_certificate()
         self.put_secret(CLUSTER.namespace, f"{CLUSTER.name}-operator", {"ca.crt": ca, "tls.crt": ca, "tls.key": "key"})
         self.network.add(f".{CLUSTER.name}-nodes.{CLUSTER.namespace}.svc", self.kafka)

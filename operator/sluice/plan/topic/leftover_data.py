@@ -61,6 +61,9 @@ def assess_leftover_data(topic: str, retention: AppliedRetention, data: Leftover
 
 
 def _describe_unchecked(status: MessagingClusterStatus, now: datetime) -> Iterator[str]:
+    if status.brokers is None:
+        # The rest of the status is from the last time that Sluice could look.
+        yield "on any broker, because Sluice isn't checking the disks (see the MessagingCluster's Ready condition)"
     if unused := [name_unused_volume(one) for one in status.volumes if one.state is not BrokerVolumeState.IN_USE]:
         yield f"on volumes that no broker uses any longer, until you delete {join_some(unused)}"
     down = [

@@ -8,6 +8,7 @@ import pytest
 
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.engine.runtime.broker_volumes import find_broker_volumes
+from sluice.engine.runtime.measurements import clear_measured_fields
 from sluice.engine.topic.drift_scan import DriftScan
 from sluice.plan.doctor.leftover_data import diagnose_leftover_data
 from sluice.plan.replicas.listed_stray_folders import MOST_LISTED_FOLDERS, limit_listed_folders
@@ -73,6 +74,14 @@ async def test_a_disk_that_is_not_fully_known_makes_the_maximum_retention_unknow
     assert place in ceiling["message"]
 
 
+async def test_the_maximum_retention_is_unknown_while_the_clusters_disks_are_not_checked(world):
+    assert await read_ceiling(world) is None
+    withdrawn = clear_measured_fields(world.resource(CLUSTER).status)
+    ceiling = await read_ceiling(world, brokers=withdrawn.brokers)
+    assert (ceiling["status"], ceiling["reason"]) == ("Unknown", "UncheckedDisks")
+    assert await read_ceiling(world, brokers=3) is None
+
+
 async def test_a_broker_that_stays_down_is_reported_but_a_restart_is_not(world):
     nodes = [node | {"awaySince": format_time(world.now)} for node in world.status(CLUSTER)["nodes"][:1]]
     assert await read_ceiling(world, nodes=[*nodes, *world.status(CLUSTER)["nodes"][1:]]) is None
@@ -104,7 +113,7 @@ async def test_a_persistent_volume_is_remembered_for_as_long_as_it_outlives_its_
 
 def test_the_status_of_many_folders_is_bounded_and_still_has_every_topic(world):
     entries = [report("orders", *["bills"] * 3000, broker=broker) for broker in range(30)]
-    status = MessagingClusterStatus(stray_folders=limit_listed_folders(entries))
+    status = MessagingClusterStatus(brokers=30, stray_folders=limit_listed_folders(entries))
     assert sum(len(entry.largest) for entry in status.stray_folders) <= MOST_LISTED_FOLDERS
     data = find_leftover_data(status, world.now)
     assert ({folder.topic for _, folder in data.folders}, data.unchecked) == ({"orders", "bills"}, ())
