@@ -53,6 +53,20 @@ def test_the_volume_of_a_removed_broker_is_deleted_only_if_its_supervisor_has_an
         assert any("couldn't check it for stray folders" in notice.text for notice in simulation.notices) is is_blocked
 
 
+def test_the_volume_of_a_broker_that_is_removed_while_it_is_down_is_kept():
+    """After a restore of the controllers, it may have records of which Kafka knows nothing."""
+    with story("production", 26) as simulation:
+        cluster = simulation.cluster
+        simulation.last_copies.delete_volumes_of_removed_brokers(then=0)
+        simulation.outages.lose_machine(node=103, time="3h", then=0)
+        simulation.changes.scale(by=-1, then=0)
+        assert cluster.pass_time(7200, until=lambda: 103 not in simulation.kafka.brokers)
+        cluster.settle()
+        claim = simulation.kubernetes.peek("PersistentVolumeClaim", CLUSTER.namespace, "data-demo-brokers-103")
+        assert "deletionTimestamp" not in claim["metadata"]
+        assert any("couldn't check it for stray folders" in notice.text for notice in simulation.notices)
+
+
 def test_a_broker_that_returns_after_hours_loses_its_folders_also_those_of_a_deleted_topic():
     with story("production", 11) as simulation:
         node = simulation.kafka.topics["drafts"].partitions[0].replicas[0]

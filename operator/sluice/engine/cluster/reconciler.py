@@ -236,7 +236,7 @@ class ClusterReconciler:
             lost = await objects.attempt_step(recover_lost_nodes(context, cluster, objects, observed, kafka), [])
             cluster = await delete_requested_strays(context, cluster, kafka, self._strays.forget)
             strays = await self._clean_strays(cluster, objects, observed, kafka, decided)
-            kafka = replace(kafka, clearing=strays.clearing)
+            kafka = replace(kafka, clearing=strays.clearing, may_have_strays=strays.may_have_strays)
             replicas = await self._move_replicas(cluster, objects, observed, kafka, decided)
         ready_since = readiness_times(objects, observed.desired.nodes)
         misplaced = await objects.attempt_step(self._leaderships.advance(cluster, ready_since, decided, kafka), True)
@@ -331,7 +331,8 @@ class ClusterReconciler:
         kafka: KafkaView,
         decided: NodeDecision,
     ) -> StrayFoldersView:
-        unchecked = StrayFoldersView(cluster.status.stray_folders, clearing=observed.desired.broker_ids)
+        brokers = observed.desired.broker_ids
+        unchecked = StrayFoldersView(cluster.status.stray_folders, clearing=brokers, may_have_strays=brokers)
         return await objects.attempt_step(self._strays.advance(cluster, observed, kafka, decided), unchecked)
 
     async def _move_replicas(

@@ -291,6 +291,7 @@ class KafkaView:
         storage: brokers' disks for the status; None if they weren't measured.
         gaining: brokers whose replication lag is falling.
         clearing: as `StrayFoldersView.clearing`.
+        may_have_strays: as `StrayFoldersView.may_have_strays`.
         elections: unclean elections; None: as before.
         features: feature levels that can be raised; None: as before.
         finalized: value of the finalize annotation, once the feature levels are raised.
@@ -315,6 +316,7 @@ class KafkaView:
     storage: Sequence[BrokerStorage] | None = None
     gaining: frozenset[int] = frozenset()
     clearing: frozenset[int] = frozenset()
+    may_have_strays: frozenset[int] = frozenset()
     elections: UncleanElectionsView | None = None
     features: Sequence[FeatureChange] | None = None
     finalized: str | None = None
@@ -419,11 +421,13 @@ class StrayFoldersView:
         entries: ``status.strayFolders``.
         clearing: brokers that get no replicas back yet: their stray folders are being deleted, or weren't listed yet.
         notes: warnings for the message of the Ready condition.
+        may_have_strays: all brokers except those that serve, and had no stray folders at a check since their start.
     """
 
     entries: Sequence[BrokerStrayFolders] = ()
     clearing: frozenset[int] = frozenset()
     notes: Sequence[str] = ()
+    may_have_strays: frozenset[int] = frozenset()
 
 
 @dataclass(frozen=True)

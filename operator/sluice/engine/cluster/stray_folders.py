@@ -164,9 +164,10 @@ class StrayFolderCleaner:
         clearing = frozenset(
             id_ for id_ in serving if id_ not in checks or checks[id_].start != starts[id_] or checks[id_].clearing
         )
+        clean = serving - clearing - {entry.broker for entry in reported}
         # This reconciliation may have measured the disks before the deletion, so the next one plans with their room.
         clearing |= freed
-        return StrayFoldersView(reported, clearing, list_stray_warnings(reported, short_of_room))
+        return StrayFoldersView(reported, clearing, list_stray_warnings(reported, short_of_room), brokers - clean)
 
     async def _clean(self, cluster: Cluster, supervisors: Supervisors, disks: Sequence[_Disk]) -> None:
         """List, judge and delete. If Kafka stops answering, folders that were listed stay, and are reported."""

@@ -192,7 +192,7 @@ class ReplicaMover:
             self._rebalances.report_result(cluster, placed, step)
             left, metrics = step.moves.left + len(step.moves.cramped) + step.running, self._context.metrics
             metrics.replace(cluster.key, metrics.replicas_to_move, {(cluster.namespace, cluster.name): left})
-            remover = BrokerRemover(self._context, objects, admin)
+            remover = BrokerRemover(self._context, objects, admin, kafka.may_have_strays)
             going = observe_departure(objects, observed.desired, kafka, decided.view)
             waits = await remover.advance(cluster, kafka.brokers, placed, going, may_stop=step.problem is None)
             if waits is not None:
@@ -374,10 +374,13 @@ def _by_topic(record: Placements) -> Mapping[str, Mapping[int, tuple[int, ...]]]
 class BrokerRemover:
     """Stops, unregisters and deletes nodes that the spec no longer has, one at a time, the highest id first."""
 
-    def __init__(self, context: Context, objects: ClusterObjects, admin: KafkaAdmin) -> None:
+    def __init__(
+        self, context: Context, objects: ClusterObjects, admin: KafkaAdmin, may_have_strays: Collection[int]
+    ) -> None:
         self._context = context
         self._objects = objects
         self._admin = admin
+        self._may_have_strays = may_have_strays
 
     async def advance(
         self,
@@ -438,8 +441,12 @@ class BrokerRemover:
 
     async def _carry_out(self, cluster: Cluster, broker: int, stateful_set: Body, step: RemovalStep) -> None:
         match step:
-            case RemovalStep.STOP | RemovalStep.REVIVE:
-                await self._objects.patch(stateful_set, {"spec": {"replicas": 0 if step is RemovalStep.STOP else 1}})
+            case RemovalStep.STOP:
+                # In the same write, because the disk can't be checked once the broker has stopped.
+                marks = {labels.DISK_CHECKED_ANNOTATION: None if broker in self._may_have_strays else "true"}
+                await self._objects.patch(stateful_set, {"metadata": {"annotations": marks}, "spec": {"replicas": 0}})
+            case RemovalStep.REVIVE:
+                await self._objects.patch(stateful_set, {"spec": {"replicas": 1}})
             case RemovalStep.UNREGISTER:
                 await self._admin.unregister_broker(broker)
             case RemovalStep.DELETE:
@@ -447,27 +454,28 @@ class BrokerRemover:
                 if labels.CONTROLLER in stateful_set["metadata"]["labels"]:
                     await self._admin.unregister_controller(broker)
                 # Retire the volume first: without its StatefulSet, an unmarked volume would bring the node back.
-                kept = await self._retire(cluster, broker, names.volume_claim(name))
+                is_checked = labels.DISK_CHECKED_ANNOTATION in (stateful_set["metadata"].get("annotations") or {})
+                kept = await self._retire(cluster, broker, names.volume_claim(name), is_checked=is_checked)
                 await self._objects.delete(stateful_set)
                 message = (
                     f"{name} was removed from the cluster after all of its replicas had moved to other brokers; {kept}"
                 )
                 self._context.events.publish(cluster, "Normal", Reason.BROKER_REMOVED, message)
 
-    async def _retire(self, cluster: Cluster, broker: int, name: str) -> str:
+    async def _retire(self, cluster: Cluster, broker: int, name: str, *, is_checked: bool) -> str:
         claim = self._objects.get("PersistentVolumeClaim", name)
         if claim is None:
             return "it had no volume"
         held = all_held_topics(self._context.index).within(cluster.key)
-        strays = next((entry for entry in cluster.status.stray_folders if entry.broker == broker), None)
-        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and strays is None:
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and is_checked:
             await self._objects.delete(claim)
             return f"its volume {name} was deleted"
         if labels.RETIRED_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
             since = conditions.format_time(self._context.clock())
             await self._objects.patch(claim, {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: since}}})
-        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and strays is not None:
-            cause = "it has" if strays.folders else "Sluice couldn't check it for"
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held:
+            has_strays = any(entry.broker == broker and entry.folders for entry in cluster.status.stray_folders)
+            cause = "it has" if has_strays else "Sluice couldn't check it for"
             return (
                 f"its volume {name} is kept, because {cause} stray folders, which may be the only copy of their "
                 "records. Delete the volume when you no longer need it"

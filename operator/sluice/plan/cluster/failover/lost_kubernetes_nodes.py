@@ -230,6 +230,8 @@ def _unmet_conditions(lost: StrandedNode, coming: Sequence[str], kafka: KafkaSta
             short.append(f"{partition.name} ({others} of {partition.needed})")
     if short:
         reasons.append(f"these partitions have too few other in-sync replicas: {join_some(short)}")
+    if lost.stray_folders:
+        reasons.append("Sluice doesn't delete stray folders without a proof of another copy")
     if coming:
         reasons.append(f"{', '.join(coming)} must be ready first, because Sluice recovers one node at a time")
     if not lost.place:

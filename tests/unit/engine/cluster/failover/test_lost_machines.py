@@ -166,15 +166,14 @@ async def test_a_volume_is_kept_with_a_word_on_how_to_have_it_replaced(world: Wo
 
 
 @pytest.mark.parametrize("policy", ["Retain", "Replace"])
-async def test_the_stray_folders_of_a_lost_volume_are_mentioned(
-    world: World, pods: dict[int, Body], policy: str
-) -> None:
+async def test_a_lost_volume_with_stray_folders_is_kept(world: World, pods: dict[int, Body], policy: str) -> None:
     world.kafka.stop_broker(2)
     world.kubernetes.delete("Node", "", "2")
     pods[2] = make_pod(world, 2, None)
     entries = [{"broker": 1, "folders": 5, "message": "kept"}, {"broker": 2, "folders": 3, "message": "kept"}]
     (problem,) = await recover(world, pods, policy, status={"strayFolders": entries})
     assert "It has 3 stray folders" in problem.message
+    assert list_deleted(world) == []
 
 
 async def test_of_two_lost_volumes_one_is_given_up_and_the_other_waits(world: World, pods: dict[int, Body]) -> None:
