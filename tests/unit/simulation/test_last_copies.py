@@ -67,6 +67,20 @@ def test_the_volume_of_a_broker_that_is_removed_while_it_is_down_is_kept():
         assert any("couldn't check it for stray folders" in notice.text for notice in simulation.notices)
 
 
+def test_the_claim_of_a_broker_that_never_had_a_volume_is_deleted_with_it():
+    with story("production", 26) as simulation:
+        cluster = simulation.cluster
+        claim = ("PersistentVolumeClaim", CLUSTER.namespace, "data-demo-brokers-104")
+        simulation.last_copies.delete_volumes_of_removed_brokers(then=0)
+        cluster.nodes.without_machine.add(104)
+        simulation.changes.scale(by=1, then=0)
+        cluster.wait(time="3m")
+        simulation.kubernetes.merge(*claim, {"spec": {"volumeName": None}})
+        simulation.changes.scale(by=-1, then=0)
+        cluster.settle()
+        assert any("its volume data-demo-brokers-104 was deleted" in notice.text for notice in simulation.notices)
+
+
 def test_a_broker_that_returns_after_hours_loses_its_folders_also_those_of_a_deleted_topic():
     with story("production", 11) as simulation:
         node = simulation.kafka.topics["drafts"].partitions[0].replicas[0]

@@ -121,8 +121,9 @@ class StrayFolderCleaner:
         reachable = serving | {broker for broker, member in members.items() if member.node.disk_fails}
         starts = {id_: (members[id_].ready_since if id_ in members else None, id_ in serving) for id_ in reachable}
         checks = {id_: check for id_, check in self._checks.get(cluster.key, {}).items() if id_ in brokers}
-        if kafka.answers:
-            checks |= {id_: replace(checks[id_], start=None) for id_ in checks.keys() - reachable}
+        # Only members have the time of their start. Any other broker may restart unseen while Kafka doesn't answer.
+        away = checks.keys() - (reachable if kafka.answers else members.keys())
+        checks |= {id_: replace(checks[id_], start=None) for id_ in away}
         self._checks[cluster.key] = checks
         entries = {entry.broker: entry for entry in cluster.status.stray_folders if entry.broker in brokers}
         due = [

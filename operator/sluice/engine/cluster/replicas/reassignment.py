@@ -441,12 +441,13 @@ class BrokerRemover:
 
     async def _carry_out(self, cluster: Cluster, broker: int, stateful_set: Body, step: RemovalStep) -> None:
         match step:
-            case RemovalStep.STOP:
+            case RemovalStep.STOP | RemovalStep.REVIVE:
+                stops = step is RemovalStep.STOP
                 # In the same write, because the disk can't be checked once the broker has stopped.
-                marks = {labels.DISK_CHECKED_ANNOTATION: None if broker in self._may_have_strays else "true"}
-                await self._objects.patch(stateful_set, {"metadata": {"annotations": marks}, "spec": {"replicas": 0}})
-            case RemovalStep.REVIVE:
-                await self._objects.patch(stateful_set, {"spec": {"replicas": 1}})
+                is_checked = stops and broker not in self._may_have_strays
+                marks = {labels.DISK_CHECKED_ANNOTATION: "true" if is_checked else None}
+                patch = {"metadata": {"annotations": marks}, "spec": {"replicas": 0 if stops else 1}}
+                await self._objects.patch(stateful_set, patch)
             case RemovalStep.UNREGISTER:
                 await self._admin.unregister_broker(broker)
             case RemovalStep.DELETE:
@@ -454,28 +455,29 @@ class BrokerRemover:
                 if labels.CONTROLLER in stateful_set["metadata"]["labels"]:
                     await self._admin.unregister_controller(broker)
                 # Retire the volume first: without its StatefulSet, an unmarked volume would bring the node back.
-                is_checked = labels.DISK_CHECKED_ANNOTATION in (stateful_set["metadata"].get("annotations") or {})
-                kept = await self._retire(cluster, broker, names.volume_claim(name), is_checked=is_checked)
+                kept = await self._retire(cluster, broker, stateful_set)
                 await self._objects.delete(stateful_set)
                 message = (
                     f"{name} was removed from the cluster after all of its replicas had moved to other brokers; {kept}"
                 )
                 self._context.events.publish(cluster, "Normal", Reason.BROKER_REMOVED, message)
 
-    async def _retire(self, cluster: Cluster, broker: int, name: str, *, is_checked: bool) -> str:
+    async def _retire(self, cluster: Cluster, broker: int, stateful_set: Body) -> str:
+        name = names.volume_claim(stateful_set["metadata"]["name"])
         claim = self._objects.get("PersistentVolumeClaim", name)
         if claim is None:
             return "it had no volume"
         held = all_held_topics(self._context.index).within(cluster.key)
-        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and is_checked:
+        strays = next((entry for entry in cluster.status.stray_folders if entry.broker == broker), None)
+        is_clean = strays is None and not _has_unchecked_disk(stateful_set, claim)
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held and is_clean:
             await self._objects.delete(claim)
             return f"its volume {name} was deleted"
         if labels.RETIRED_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
             since = conditions.format_time(self._context.clock())
             await self._objects.patch(claim, {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: since}}})
         if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held:
-            has_strays = any(entry.broker == broker and entry.folders for entry in cluster.status.stray_folders)
-            cause = "it has" if has_strays else "Sluice couldn't check it for"
+            cause = "it has" if strays is not None and strays.folders else "Sluice couldn't check it for"
             return (
                 f"its volume {name} is kept, because {cause} stray folders, which may be the only copy of their "
                 "records. Delete the volume when you no longer need it"
@@ -489,3 +491,11 @@ class BrokerRemover:
             f"its volume {name} is kept, because spec.deletionPolicy is Retain. {_STILL_HAS_RECORDS}. Delete the "
             "volume when you no longer need it"
         )
+
+
+def _has_unchecked_disk(stateful_set: Body, claim: Body) -> bool:
+    """Whether a stopped node may have stray folders. A controller has none, nor has a claim that was never bound."""
+    meta = stateful_set["metadata"]
+    if labels.BROKER not in meta["labels"] or not claim["spec"].get("volumeName"):
+        return False
+    return labels.DISK_CHECKED_ANNOTATION not in (meta.get("annotations") or {})
