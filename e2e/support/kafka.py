@@ -127,6 +127,19 @@ def serve(producer: Producer, until: float) -> None:
         producer.poll(left)
 
 
+def read_producer_error(error: KafkaException | SystemError) -> KafkaError:
+    """The error of Kafka that has made a call of a producer fail.
+
+    The library goes on calling delivery callbacks while it raises a fatal error. Python then reports a SystemError,
+    which has the fatal error as its cause, unless the library has overwritten that too.
+    """
+    cause = error.__cause__ if isinstance(error, SystemError) else error
+    if isinstance(cause, KafkaException):
+        found: KafkaError = cause.args[0]
+        return found
+    return KafkaError(KafkaError._FATAL, str(error))
+
+
 def produce(
     config: Config, topic: str, records: Iterable[Write], *, progress: Callable[[int], None] = lambda acknowledged: None
 ) -> int:
@@ -160,12 +173,9 @@ def produce(
                 break
         unsent = producer.flush(PATIENCE)
     except (KafkaException, SystemError) as error:  # such as a right that an idempotent producer needs at its start
-        # The client calls `delivered` while it raises the one, and Python makes the other of it.
-        cause = error.__cause__ if isinstance(error, SystemError) else error
-        if not isinstance(cause, KafkaException):
-            raise
+        cause = read_producer_error(error)
         text = f"{topic}: {acknowledged:,} of {sent:,} records were acknowledged: {cause}"
-        raise ProduceError(text, unheard=not acknowledged and cause.args[0].code() in _NOT_ALLOWED) from error
+        raise ProduceError(text, unheard=not acknowledged and cause.code() in _NOT_ALLOWED) from error
     if failures or unsent or acknowledged != sent:
         raise ProduceError(
             f"{topic}: {acknowledged:,} of {sent:,} records were acknowledged"

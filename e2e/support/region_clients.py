@@ -17,7 +17,7 @@ from typing import Final, NamedTuple, Self
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
 
-from e2e.support.kafka import Config, Read, producer_config, serve
+from e2e.support.kafka import Config, Read, producer_config, read_producer_error, serve
 
 _TICK_SECONDS: Final = 0.25
 _DELIVERY_SECONDS: Final = 10
@@ -131,11 +131,7 @@ class RegionClients:
                 producer.purge(in_flight=False)
             producer.flush(_DELIVERY_SECONDS)
         except (KafkaException, SystemError) as error:
-            # If the library calls `note` while it raises a fatal error, Python reports a SystemError.
-            cause = error.__cause__ if isinstance(error, SystemError) else error
-            if not isinstance(cause, KafkaException):
-                raise
-            self.errors[cause.args[0].name()] += 1
+            self.errors[read_producer_error(error).name()] += 1
 
     def _consume(self) -> None:
         settings = {"group.id": self.group, "enable.auto.commit": False, "auto.offset.reset": "earliest"}
