@@ -131,12 +131,15 @@ def read_producer_error(error: KafkaException | SystemError) -> KafkaError:
     """The error of Kafka that has made a call of a producer fail.
 
     The library goes on calling delivery callbacks while it raises a fatal error. Python then reports a SystemError,
-    which has the fatal error as its cause, unless the library has overwritten that too.
+    which has the fatal error as its cause, unless the library has overwritten that too. A SystemError with any other
+    cause, such as a defect in a callback, is raised again.
     """
     cause = error.__cause__ if isinstance(error, SystemError) else error
     if isinstance(cause, KafkaException):
         found: KafkaError = cause.args[0]
         return found
+    if cause is not None:
+        raise error
     return KafkaError(KafkaError._FATAL, str(error))
 
 
