@@ -103,14 +103,14 @@ async def test_a_broker_is_drained_and_cordoned_and_is_undrained_while_it_is_dow
 
 
 async def keep_a_cordon_that_was_set_by_hand(world: World, four: KafkaCluster, admin: KafkaAdmin) -> None:
-    """Only from 4.4 on does Kafka refuse an assignment with a cordoned broker. One with an empty disk recovers."""
+    """Since 4.3.2, Kafka refuses an assignment with a cordoned broker. One with an empty disk recovers."""
     await admin.alter_broker_configs({CORDON: "*"}, broker=3)
     await wait_until_open(admin, 3)
     place, replicas = next(
         (place, replicas) for place, replicas in (await placed(admin)).items() if place.topic == TOPIC and 3 in replicas
     )
     error = (await admin.reassign({place: replicas[::-1]}))[place]
-    assert (error is not None and "cordoned" in error.message) == (not four.nodes[3].version.startswith("4.3."))
+    assert (error is not None and "cordoned" in error.message) == (four.nodes[3].version != "4.3.1")
 
     four.kill(3)
     for folder in four.nodes[3].data.glob(f"{TOPIC}-*"):

@@ -3,7 +3,7 @@
 A cordon is a dynamic setting of one broker. Sluice stores a second setting with it, so Kafka itself records which
 cordons are Sluice's: these are lifted also after a restore of Kubernetes, and the others never.
 
-Kafka 4.4 also refuses every reassignment whose target includes a cordoned broker, even if it has the replica.
+Since 4.3.2, Kafka also refuses every reassignment whose target includes a cordoned broker, even if it has the replica.
 """
 
 from __future__ import annotations
