@@ -82,8 +82,9 @@ check: venv ## Static checks and the quick unit tests (the inner loop)
 	$(PYTHON) -m sluice.api.generate --check
 	@$(MAKE) --no-print-directory unit SUITE=core
 
+# Only the quick tests have a short time limit. Some of the simulation's take 20 seconds on an idle computer.
 unit: venv ## All unit tests, also those that use the simulation; only those: SUITE=simulation
-	$(VENV)/bin/pytest -n auto --timeout=60 $(if $(SUITE),--suite=$(SUITE)) tests/unit
+	$(VENV)/bin/pytest -n auto $(if $(filter core,$(SUITE)),--timeout=60) $(if $(SUITE),--suite=$(SUITE)) tests/unit
 
 # Tests mostly wait for servers, so that three workers share two cores well; each starts servers of its own.
 # make test runs both targets at once, with two workers each. Two groups of scenarios are all that most suites have.
