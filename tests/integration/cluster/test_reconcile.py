@@ -341,7 +341,8 @@ async def test_a_lost_authority_is_reported_and_not_replaced_which_would_cut_eve
 
 
 async def test_what_kubernetes_refuses_is_told_to_the_user_in_its_words(world: World) -> None:
-    await apply_cluster(world, template={"tolerations": [{"operator": "Sometimes"}]})
+    # A mistake in the metadata, because Kubernetes 1.30 accepts a StatefulSet whose pods have an invalid toleration.
+    await apply_cluster(world, template={"annotations": {"Sometimes not": "valid"}})
     await reconcile_cluster(world)
     ready = await ready_condition(world)
     assert ready["reason"] == "InvalidSpec"
