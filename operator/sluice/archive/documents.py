@@ -198,6 +198,7 @@ def _encode_point(point: RestorePoint, topics: IndexTable[str]) -> Document:
         "other_names": list(point.other_names),
         "sizes": [(topics[t.topic_id], *t.sizes) for t in point.topics if t.sizes],
         **({"held_back": _encode_offsets(point.held_back, topics)} if point.held_back else {}),
+        **({"connect_offsets": [topics[t] for t in sorted(point.connect_offsets)]} if point.connect_offsets else {}),
     }
 
 
@@ -223,6 +224,7 @@ def _decode_point(point: Document, topics: Mapping[int, str]) -> RestorePoint:
         require_type(int, point["others"]),
         tuple(require_type(str, name) for name in point["other_names"]),
         _decode_offsets(point.get("held_back", []), topics),
+        connect_offsets=frozenset(topics[t] for t in point.get("connect_offsets", [])),
     )
 
 

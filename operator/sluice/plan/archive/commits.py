@@ -146,6 +146,7 @@ class RestorePoint:
         others: the number of Kafka's topics that aren't in the point, without those that `is_restorable` refuses.
         other_names: the names of some of them.
         held_back: the partitions that end before an open transaction, and the time up to which each has all records.
+        connect_offsets: the ids of the topics in which Kafka Connect stores its offsets. Their ends were read first.
     """
 
     time_ms: int
@@ -155,6 +156,7 @@ class RestorePoint:
     others: int = 0
     other_names: Sequence[str] = ()
     held_back: Mapping[PartitionId, int] = field(default_factory=dict)
+    connect_offsets: frozenset[str] = field(default=frozenset(), kw_only=True)
 
     @property
     def complete_ms(self) -> int:

@@ -25,6 +25,7 @@ from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import DeletedRecords, TimeStart, list_deleted_records
 from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_group_starts
+from sluice.plan.streams_applications import is_repartition_of
 from sluice.plan.text import describe_partitions, format_count, name_items
 from sluice.plan.times import format_rfc3339, guess_time, to_utc
 
@@ -35,8 +36,6 @@ _ENTRY_BYTES: Final = 80
 """Size of one committed offset in that batch, without the names of group and topic."""
 _NAMED: Final = 5
 """Topics that a warning names."""
-_STREAMS_TOPICS: Final = ("-repartition", "-subscription-registration-topic", "-subscription-response-topic")
-"""Endings of the internal topics in which Kafka Streams commits offsets; the last two are of foreign-key joins."""
 Topics = Mapping[str, TopicDescription]
 
 
@@ -207,13 +206,8 @@ def _keep_meant(rewind: Rewind, places: Iterable[TopicPartition]) -> list[TopicP
     """The partitions that a Rewind names; if it names none, all but those of Kafka Streams' internal topics."""
     named = {topic.topic: topic.partitions for topic in rewind.topics}
     if not named:
-        return sorted(place for place in places if not _is_of_streams(rewind.group, place.topic))
+        return sorted(place for place in places if not is_repartition_of(rewind.group, place.topic))
     return sorted(p for p in places if p.topic in named and (not named[p.topic] or p.partition in named[p.topic]))
-
-
-def _is_of_streams(group: str, topic: str) -> bool:
-    """Whether a topic is internal to the group's Kafka Streams application; rewound, it would be processed twice."""
-    return topic.startswith(f"{group}-") and topic.endswith(_STREAMS_TOPICS)
 
 
 def explain_refused_rewind(rewind: Rewind, observed: RewindInput) -> str | None:
@@ -514,7 +508,7 @@ def _warnings(rewind: Rewind, observed: RewindInput, places: Collection[TopicPar
             "assign(), as Flink does). If they are running, their next commit overwrites the new offsets. In that "
             "case, stop the consumers and repeat the Rewind"
         )
-    if observed.group.protocol_type == STREAMS or any(_is_of_streams(rewind.group, place.topic) for place in has):
+    if observed.group.protocol_type == STREAMS or any(is_repartition_of(rewind.group, place.topic) for place in has):
         yield (
             "the group belongs to a Kafka Streams application, and a Rewind doesn't reset its state stores and "
             "internal topics. To reset those, use Kafka's application reset tool"
