@@ -19,6 +19,7 @@ from sluice.plan.archive.commits import (
     DamagedCopy,
     Gap,
     GapCause,
+    GroupMetadata,
     KeyId,
     Pack,
     PartitionId,
@@ -159,7 +160,7 @@ def decode_commit(
         positions = [row for row in positions if topics[row[0]] in wanted]
         gaps = [gap for gap in gaps if gap.place.topic_id in wanted]
         empty = {"topics": [], "groups": {}, "acls": [], "others": 0, "other_names": [], "held_back": []}
-        point = point and point | empty
+        point = point and point | empty | {"streams_metadata": None}
     return ArchiveCommit(
         number=require_type(int, document["number"]),
         previous=require_type(str, document["previous"]),
@@ -198,6 +199,9 @@ def _encode_point(point: RestorePoint, topics: IndexTable[str]) -> Document:
         "other_names": list(point.other_names),
         "sizes": [(topics[t.topic_id], *t.sizes) for t in point.topics if t.sizes],
         **({"held_back": _encode_offsets(point.held_back, topics)} if point.held_back else {}),
+        "streams_metadata": _encode_metadata(point.streams_metadata, topics),
+        "other_metadata": list(point.other_metadata),
+        "defaults": None if point.defaults is None else dict(point.defaults),
         **({"connect_offsets": [topics[t] for t in sorted(point.connect_offsets)]} if point.connect_offsets else {}),
     }
 
@@ -224,8 +228,35 @@ def _decode_point(point: Document, topics: Mapping[int, str]) -> RestorePoint:
         require_type(int, point["others"]),
         tuple(require_type(str, name) for name in point["other_names"]),
         _decode_offsets(point.get("held_back", []), topics),
+        streams_metadata=_decode_metadata(point.get("streams_metadata"), topics),
+        other_metadata=tuple(require_type(str, group) for group in point.get("other_metadata", ())),
+        defaults=_decode_defaults(point.get("defaults")),
         connect_offsets=frozenset(topics[t] for t in point.get("connect_offsets", [])),
     )
+
+
+def _encode_metadata(metadata: GroupMetadata | None, topics: IndexTable[str]) -> Document | None:
+    if metadata is None:
+        return None
+    return {
+        group: [(topics[topic_id], partition, text) for (topic_id, partition), text in texts.items()]
+        for group, texts in metadata.items()
+    }
+
+
+def _decode_metadata(metadata: Document | None, topics: Mapping[int, str]) -> GroupMetadata | None:
+    if metadata is None:
+        return None
+    return {
+        group: {PartitionId(topics[t], require_type(int, p)): require_type(str, text) for t, p, text in rows}
+        for group, rows in metadata.items()
+    }
+
+
+def _decode_defaults(defaults: Document | None) -> dict[str, str] | None:
+    if defaults is None:
+        return None
+    return {setting: require_type(str, value) for setting, value in defaults.items()}
 
 
 def _encode_offsets(offsets: Mapping[PartitionId, int], topics: IndexTable[str]) -> list[tuple[int, int, int]]:

@@ -17,6 +17,8 @@ class PartitionId(NamedTuple):
     partition: int
 
 
+GroupOffsets = Mapping[str, Mapping[PartitionId, int]]
+GroupMetadata = Mapping[str, Mapping[PartitionId, str]]
 RESTORE_POINTS: Final = PartitionId("", -1)
 """In a commit's ``stuck``, the key of a reason that prevents restore points and belongs to no partition."""
 WRITER_CLOCK: Final = PartitionId("", -2)
@@ -146,6 +148,11 @@ class RestorePoint:
         others: the number of Kafka's topics that aren't in the point, without those that `is_restorable` refuses.
         other_names: the names of some of them.
         held_back: the partitions that end before an open transaction, and the time up to which each has all records.
+        streams_metadata: the metadata that Kafka Streams committed with exactly the offsets in ``groups``.
+        other_metadata: the groups that committed metadata in another format, which isn't stored.
+        defaults: the brokers' values of those `DEFAULTED_SETTINGS` that a topic doesn't set itself.
+
+    ``streams_metadata`` and ``defaults`` are None if a writer of release 0.4.0 or earlier didn't store them.
         connect_offsets: the ids of the topics in which Kafka Connect stores its offsets. Their ends were read first.
     """
 
@@ -157,6 +164,9 @@ class RestorePoint:
     other_names: Sequence[str] = ()
     held_back: Mapping[PartitionId, int] = field(default_factory=dict)
     connect_offsets: frozenset[str] = field(default=frozenset(), kw_only=True)
+    streams_metadata: GroupMetadata | None = None
+    other_metadata: Sequence[str] = ()
+    defaults: Mapping[str, str] | None = None
 
     @property
     def complete_ms(self) -> int:

@@ -10,14 +10,17 @@ from kafka.protocol.metadata import MetadataRequest
 
 from sluice.kafka.admin.acls_scram_quotas import SecurityAdmin
 from sluice.kafka.admin.configs import ConfigAdmin
-from sluice.kafka.admin.groups import GroupAdmin
+from sluice.kafka.admin.groups import GroupAdmin, Positions
 from sluice.kafka.admin.offsets import LATEST
 from sluice.kafka.admin.transactions import TransactionAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaError
 from sluice.kafka.partition_sizes import read_partition_sizes
 from sluice.kafka.record_errors import RefusedError
 from sluice.plan.archive.commits import MOST_OTHER_NAMES, RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
+from sluice.plan.archive.point_metadata import select_point_metadata
+from sluice.plan.archive.topic_defaults import find_topic_defaults
 from sluice.plan.archive.writer_full_copy_decisions import list_other_topics, select_recorded_acls
+from sluice.plan.commit_metadata import select_streams_metadata
 from sluice.plan.kafka_types import SHARE, AclBinding, ConfigValue, TopicDescription, TopicPartition
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 
@@ -47,6 +50,7 @@ class WriterSurvey:
         deleted: the ids of topics that Kafka doesn't have.
         point: a restore point, if one was asked for, and Kafka told all that belongs in it.
         groups: with a point, the groups' offsets in all of Kafka's topics, which a later point may need.
+        streams_metadata: the metadata that Kafka Streams committed with ``groups``.
     """
 
     time_ms: int
@@ -56,6 +60,7 @@ class WriterSurvey:
     deleted: set[str] = field(default_factory=set)
     point: RestorePoint | None = None
     groups: dict[str, dict[PartitionId, int]] = field(default_factory=dict)
+    streams_metadata: dict[str, dict[PartitionId, str]] = field(default_factory=dict)
 
 
 class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
@@ -77,7 +82,7 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
     ) -> WriterSurvey:
         """Look at the ``given`` topics. Raises `KafkaError` only if nothing can be said of any."""
         survey = WriterSurvey(now_ms)
-        groups: dict[str, dict[TopicPartition, int]] = {}
+        groups: dict[str, Positions] = {}
         acls: list[AclBinding] = []
         in_kafka: dict[str, TopicDescription] = {}
         if with_point:  # before the ends: what a group counts as done then has its output below them
@@ -115,7 +120,7 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
             at_point = [
                 _describe_at_point(survey, topic, configs.found[name], sizes) for name, topic in sorted(topics.items())
             ]
-            survey.groups = _identify_offsets(groups, in_kafka | topics)
+            other_metadata = _note_groups(survey, groups, in_kafka | topics)
             offsets = {
                 group: {place: at for place, at in committed.items() if place in survey.partitions}
                 for group, committed in survey.groups.items()
@@ -123,7 +128,15 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
             committed_in = {group: at for group, at in offsets.items() if at}
             others = list_other_topics(in_kafka.values(), topics, given.others)
             survey.point = RestorePoint(
-                survey.time_ms, at_point, committed_in, acls, len(others), tuple(others[:MOST_OTHER_NAMES])
+                survey.time_ms,
+                at_point,
+                committed_in,
+                acls,
+                len(others),
+                tuple(others[:MOST_OTHER_NAMES]),
+                streams_metadata=select_point_metadata(committed_in, survey.groups, survey.streams_metadata),
+                other_metadata=other_metadata,
+                defaults=find_topic_defaults(configs.found.values()),
             )
         return survey
 
@@ -160,11 +173,11 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
                 raise
             return []
 
-    async def _read_groups(self, own: str) -> dict[str, dict[TopicPartition, int]]:
+    async def _read_groups(self, own: str) -> dict[str, Positions]:
         """The offsets of all consumer groups."""
         listed = await self.list_all_groups()
         wanted = [group for group, kind in listed.items() if kind != SHARE and group != own]
-        return await self.list_group_offsets(dict.fromkeys(wanted))
+        return (await self.each_group_position(dict.fromkeys(wanted))).all()
 
     async def explain_standstills(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, str]:
         """The reasons why nothing comes from these offsets on, although the partitions have more."""
@@ -188,16 +201,26 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
         return reasons
 
 
-def _identify_offsets(
-    groups: Mapping[str, Mapping[TopicPartition, int]], topics: Mapping[str, TopicDescription]
-) -> dict[str, dict[PartitionId, int]]:
-    """The groups' offsets by topic id. Groups share the keys, since several surveys may be kept."""
+def _note_groups(
+    survey: WriterSurvey, groups: Mapping[str, Positions], topics: Mapping[str, TopicDescription]
+) -> tuple[str, ...]:
+    """Add the groups' commits by topic id, and return the groups that have other metadata in the surveyed topics.
+
+    Groups share the keys, since several surveys may be kept.
+    """
     places = {place for committed in groups.values() for place in committed if place.topic in topics}
     ids = {place: PartitionId(topics[place.topic].id, place.partition) for place in places}
-    return {
-        group: {ids[place]: offset for place, offset in committed.items() if place in ids}
-        for group, committed in sorted(groups.items())
-    }
+    other_metadata = []
+    for group, positions in sorted(groups.items()):
+        committed = {ids[place]: at for place, at in positions.items() if place in ids}
+        survey.groups[group] = {place: at.offset for place, at in committed.items()}
+        metadata = {place: at.metadata for place, at in committed.items() if at.metadata}
+        kept = select_streams_metadata(metadata)
+        if kept:
+            survey.streams_metadata[group] = kept
+        if any(place in survey.partitions and place not in kept for place in metadata):
+            other_metadata.append(group)
+    return tuple(other_metadata)
 
 
 def _describe_at_point(

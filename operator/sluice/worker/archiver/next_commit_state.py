@@ -22,6 +22,8 @@ from sluice.plan.archive.commits import (
     ArchivePosition,
     Gap,
     GapCause,
+    GroupMetadata,
+    GroupOffsets,
     PartitionId,
     RestorePoint,
 )
@@ -30,7 +32,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.archiver.assignment import WriterTopics
 from sluice.worker.archiver.batches import BatchRun
 from sluice.worker.archiver.kafka_metadata_polling import SurveyedPartition, WriterSurvey
-from sluice.worker.archiver.open_transaction_restore_points import GroupOffsets, PointHistory
+from sluice.worker.archiver.open_transaction_restore_points import PointHistory
 
 
 class RepairProgress(NamedTuple):
@@ -126,7 +128,7 @@ class PendingPoint:
     """A restore point of the survey with the number ``survey``. The copy has yet to pass those ``waiting``.
 
     Attributes:
-        groups: the groups' offsets in all of Kafka's topics.
+        groups: the groups' offsets in all of Kafka's topics, and ``streams_metadata`` what was committed with them.
         stable_ends: of the partitions that end before an open transaction, below their high watermarks.
         left_out: the ids of new topics that aren't waited for.
     """
@@ -136,6 +138,7 @@ class PendingPoint:
     partitions: dict[PartitionId, SurveyedPartition]
     waiting: set[PartitionId]
     groups: GroupOffsets
+    streams_metadata: GroupMetadata
     stable_ends: dict[PartitionId, int] = field(default_factory=dict)
     left_out: set[str] = field(default_factory=set)
 
@@ -203,7 +206,9 @@ class WriterProgress:
             self.pending = None
         if self.pending is None and survey.point is not None:
             places = set(survey.partitions)
-            self.pending = PendingPoint(survey.point, self.surveys, survey.partitions, places, survey.groups)
+            self.pending = PendingPoint(
+                survey.point, self.surveys, survey.partitions, places, survey.groups, survey.streams_metadata
+            )
 
     def _take_up(self, survey: WriterSurvey) -> None:
         """Begin at offset 0 if the archive was to have all of a partition, and otherwise where Kafka's log begins."""
@@ -352,7 +357,9 @@ class WriterProgress:
         """The next commit, without its chunks and its place in the chain."""
         point = None
         if self.is_point_complete() and (pending := self.pending) is not None:
-            point = self._points.complete(pending.point, pending.groups, pending.stable_ends, pending.left_out)
+            point = self._points.complete(
+                pending.point, pending.groups, pending.stable_ends, pending.left_out, pending.streams_metadata
+            )
             self.pending = None
         gaps, self._gaps = self._gaps, []
         stuck = {

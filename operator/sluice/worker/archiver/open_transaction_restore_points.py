@@ -10,10 +10,17 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from sluice.plan.archive.commits import MOST_OTHER_NAMES, PartitionId, RestorePoint, TopicAtPoint
+from sluice.plan.archive.commits import (
+    MOST_OTHER_NAMES,
+    GroupMetadata,
+    GroupOffsets,
+    PartitionId,
+    RestorePoint,
+    TopicAtPoint,
+)
+from sluice.plan.archive.point_metadata import select_point_metadata
 from sluice.plan.archive.writer_full_copy_decisions import LONGEST_TRANSACTION_MS
 
-GroupOffsets = Mapping[str, Mapping[PartitionId, int]]
 _MOST_SURVEYS: Final = 12
 """Each has the offsets of all groups."""
 
@@ -26,6 +33,7 @@ class _EarlierSurvey:
     groups: GroupOffsets
     topic_ids: frozenset[str]
     unreached: Mapping[PartitionId, int]
+    streams_metadata: GroupMetadata | None
 
 
 class PointHistory:
@@ -41,19 +49,25 @@ class PointHistory:
             self._topic_ids, self._surveys = None, []
         else:
             self._topic_ids = frozenset(topic.topic_id for topic in last.topics)
-            self._surveys = self._surveys or [_EarlierSurvey(last.complete_ms, last.groups, self._topic_ids, {})]
+            stored = _EarlierSurvey(last.complete_ms, last.groups, self._topic_ids, {}, last.streams_metadata)
+            self._surveys = self._surveys or [stored]
 
     def may_leave_out(self, topic_id: str) -> bool:
         """Whether a topic is new. The first point has all topics, since it replaces those of a former timeline."""
         return self._topic_ids is not None and topic_id not in self._topic_ids
 
     def complete(
-        self, point: RestorePoint, groups: GroupOffsets, stable_ends: Mapping[PartitionId, int], new: Collection[str]
+        self,
+        point: RestorePoint,
+        groups: GroupOffsets,
+        stable_ends: Mapping[PartitionId, int],
+        new: Collection[str],
+        streams_metadata: GroupMetadata | None = None,
     ) -> RestorePoint | None:
         """The point with some partitions cut at their ``stable_ends``, and without the ``new`` topic ids.
 
-        ``groups`` has the offsets in all of Kafka's topics. The result is None while no earlier survey has offsets
-        that are safe for a first point.
+        ``groups`` and ``streams_metadata`` cover all of Kafka's topics. The result is None while no earlier survey has
+        offsets that are safe for a first point.
         """
         unreached = {
             place: end
@@ -65,7 +79,7 @@ class PointHistory:
         left_out = {*new, *(place.topic_id for place, survey in passed.items() if survey is None)}
         held = {place: survey for place, survey in passed.items() if survey and place.topic_id not in left_out}
         surveyed = frozenset(topic.topic_id for topic in point.topics)
-        self._surveys.append(_EarlierSurvey(point.time_ms, groups, surveyed, unreached))
+        self._surveys.append(_EarlierSurvey(point.time_ms, groups, surveyed, unreached, streams_metadata))
         oldest = min(held.values(), key=self._surveys.index, default=self._surveys[-1])
         if None not in passed.values():  # or else a partition has yet to pass the first, however long that takes
             self._forget_surveys_before(oldest, keeps_recent=bool(new))
@@ -77,10 +91,12 @@ class PointHistory:
             return point
         topics = [_cut(topic, stable_ends) for topic in point.topics if topic.topic_id not in left_out]
         names = [topic.name for topic in point.topics if topic.topic_id in left_out]
+        offsets = _choose_offsets(point.groups, oldest.groups, topics)
         return replace(
             point,
             topics=topics,
-            groups=_choose_offsets(point.groups, oldest.groups, topics),
+            groups=offsets,
+            streams_metadata=select_point_metadata(offsets, oldest.groups, oldest.streams_metadata),
             others=point.others + len(names),
             other_names=(*names, *point.other_names)[:MOST_OTHER_NAMES],
             held_back={place: survey.time_ms for place, survey in held.items()},
