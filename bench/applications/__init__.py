@@ -1,0 +1,1 @@
+"""Real applications in switchovers, failovers and restores."""
