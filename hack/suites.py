@@ -97,6 +97,7 @@ SIMULATION: Final = Suite(
         "tests/unit/archive/test_catalog_model.py",
         "tests/unit/bench/test_histories_of_benchmarks.py",
         "tests/unit/engine/",
+        "tests/unit/releases/",
         "tests/unit/simulation/",
         "tests/unit/worker/standby/",
         "tests/unit/worker/test_faults.py",
@@ -249,6 +250,7 @@ SKIPS: Final = {
     "in a shallow clone": (
         "tests/unit/api/test_released_imports.py",
         "tests/unit/bench/test_histories_of_benchmarks.py",
+        "tests/unit/releases/test_read_by_0_4_0.py",
         "e2e/test_releases.py",
     ),
     "on another Kubernetes than the embedded one": _scenarios(

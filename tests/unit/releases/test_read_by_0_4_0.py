@@ -1,0 +1,44 @@
+"""Release 0.4.0 gets the right results from what today's code stores, after a rollback or in the other region."""
+
+import time
+
+from tests.support.released_code import restore_in_release, run_in_release
+from tests.unit.engine.restore.restores import advance, archive_kafka, read_records, read_unconsumed, story
+from tests.unit.engine.standby.standbys import close_primary, find_topic_id, promote, start_standby
+
+
+def copy_objects(world):
+    return {name: world.bucket().read(name) for name in world.bucket().objects}
+
+
+@story
+async def test_it_restores_an_archive(world):
+    world.bucket().versioned = False
+    await archive_kafka(world)
+    restored = restore_in_release(copy_objects(world), time.time())
+    assert restored["status"]["phase"] == "Completed"
+    assert restored["records"] == {"orders": read_records(world.kafka)}
+    assert restored["unread"] == {group: read_unconsumed(world.kafka, group) for group in ("billing", "mail")}
+
+
+@story
+async def test_it_reads_the_handover_of_a_switchover(world):
+    async def read_handover(objects):
+        from sluice.archive.repository import ArchiveRepository
+        from tests.simulation.bucket import MemoryBucket, make_root_key
+
+        bucket = MemoryBucket(versioned=False)
+        for name, data in objects.items():
+            bucket.overwrite(name, data)
+        repository = await ArchiveRepository.open(bucket.open(), make_root_key())
+        handover = await repository.handovers.read(1)
+        return handover.stage.value, handover.final.groups["mail"], handover.copied
+
+    primary = await start_standby(world)
+    promote(world)
+    await advance(world, 1)
+    await close_primary(world)
+    await advance(world)
+    orders = find_topic_id(primary, "orders")
+    expected = ("Promoted", {orders: {0: 11, 1: 0}}, {orders: {0: 17, 1: 2, 2: 0}})
+    assert run_in_release(read_handover, copy_objects(world)) == expected
