@@ -34,7 +34,8 @@ but ``super_users``: ``allows(principal, "Read", "Topic", name)``.
   ``set_config(name, {key: value or None})``, ``delete_records(topic, partition, before)``, ``reassign``
 - ``produce(topic, partition, *records, transaction=, compression=)`` writes one batch and returns its records. Each is
   ``NewRecord(key, value, headers, timestamp)``, such a tuple, or a value. Timestamp None is now; see `NO_TIMESTAMP`.
-- ``transaction = begin(id, timeout_ms=)``, ``commit(transaction)``, ``abort(transaction)``, ``transaction.open``
+- ``transaction = begin(id, timeout_ms=)``, ``commit(transaction)``, ``abort(transaction)``, ``transaction.open``.
+  ``begin_commit(transaction)`` and ``write_marker(transaction, partition or group id)`` commit it step by step.
 - ``member = join(group, topics, type="classic" | "consumer" | "share")``, ``leave(group, member or all)``,
   ``rebalance(group)``, ``commit(group, {(topic, partition): offset}, member=, transaction=)``, ``delete_group``,
   ``set_group_config``. A commit without ``member`` is refused while the group has members.

@@ -25,6 +25,10 @@ class Transaction:
     def open(self):
         return self.state == "Ongoing"
 
+    @property
+    def is_committing(self):
+        return self.state == "PrepareCommit"
+
 
 class TransactionActs:
     """The part of `Kafka` that has transactions."""
@@ -47,6 +51,26 @@ class TransactionActs:
         self.require_open(transaction)
         self.end_transaction(transaction, committed=False, bump=self.bumps_epochs)
 
+    def begin_commit(self, transaction):
+        """Decide that a transaction commits. Returns the partitions and group ids that wait for `write_marker`."""
+        self.require_open(transaction)
+        if self.bumps_epochs:
+            transaction.previous_epoch = transaction.epoch
+            transaction.epoch += 1
+        transaction.state = "PrepareCommit"
+        transaction.used = self.now()
+        return [*transaction.partitions, *transaction.offsets]
+
+    def write_marker(self, transaction, participant):
+        """Let a partition or a group learn of the commit. The last marker completes the transaction."""
+        if participant in transaction.partitions:
+            transaction.partitions.remove(participant)
+            participant.end_transaction(transaction.producer_id, transaction.epoch, committed=True)
+        else:
+            self.store_offsets(self.groups[participant], transaction.offsets.pop(participant))
+        if not transaction.partitions and not transaction.offsets:
+            self.end_transaction(transaction, committed=True, bump=False)
+
     def require_open(self, transaction):
         if not transaction.open:
             raise RefusalError("INVALID_TXN_STATE", f"The transaction is in state {transaction.state}")
@@ -66,6 +90,8 @@ class TransactionActs:
             return transaction
         if producer_id not in (-1, transaction.producer_id):
             raise RefusalError("PRODUCER_FENCED")
+        if transaction.is_committing:
+            raise RefusalError("CONCURRENT_TRANSACTIONS")
         if transaction.open:
             self._fence(transaction, "fenced")
             raise RefusalError("CONCURRENT_TRANSACTIONS")
