@@ -60,7 +60,7 @@ def move_clients(east: Disaster, standby_namespace: str) -> Disaster:
             step.result(f"in the east, a producer writes {old.rate} records a second, and {GROUP} is far behind")
             step.result("in the west, the standby rejects the same clients, which keep trying")
         with steps.step("Switch over") as step:
-            command = ("sluice", "standby", "switchover", CLUSTER)
+            command = ("sluice", "standby", "switchover", CLUSTER, "--yes")
             step.say(f"kubectl {' '.join(command)}")
             for line in (f"$ kubectl {' '.join(command)}", *west.space.run(*command).splitlines()):
                 step.result(line)

@@ -12,6 +12,7 @@ from sluice.api.replay_approval import ReplayApproval
 from sluice.api.standby import Promotion, StandbyStatus
 
 MOST_LISTED_TOPICS: Final = 100
+MOST_LISTED_APPLICATIONS: Final = 100
 _ENTRY: Final = r"^(packs/[^/]+/|[^ ]*[^/ ])$"
 """The only folder that a consent may name is that of one day's packs."""
 
@@ -102,6 +103,28 @@ class RestoredTopicSize(Model):
     )
 
 
+class ApplicationType(StrEnum):
+    """The types of applications that keep state or progress which refers to the old cluster."""
+
+    KAFKA_STREAMS = "KafkaStreams"
+    KAFKA_CONNECT = "KafkaConnect"
+    CHECKPOINTS = "Checkpoints"
+
+
+class ApplicationStep(Model):
+    """A step that you have to take for applications of one type before they use this cluster."""
+
+    type: ApplicationType = Field(
+        description="Type of the applications. `Checkpoints` is always listed, because Sluice can't recognize jobs that store offsets outside Kafka."
+    )
+    names: list[str] | None = Field(
+        default=None,
+        description=f"The first {MOST_LISTED_APPLICATIONS} application ids for Kafka Streams, or offsets topics for Kafka Connect.",
+    )
+    count: int | None = Field(default=None, description="Number of recognized applications of this type.")
+    message: str = Field(description="What you have to do.")
+
+
 class RestoreStatus(Model):
     """The state of the restore. Sluice also stores it in Kafka, and reads it from there if the status is lost."""
 
@@ -152,6 +175,10 @@ class RestoreStatus(Model):
     warnings: list[str] = Field(
         default_factory=list,
         description="Ways in which the restored cluster differs from the original cluster, such as gaps.",
+    )
+    applications: list[ApplicationStep] | None = Field(
+        default=None,
+        description="The steps that your applications need before they use this cluster, which Sluice can't take for you.",
     )
     standby: StandbyStatus | None = Field(
         default=None, description="The state of the standby, if `spec.restoreFrom.follow` is set."

@@ -133,6 +133,10 @@ class StandbyStatus(Model):
         default=None,
         description="The reason why Sluice can't close the primary. If it is set, a switchover requires `clientsStopped`.",
     )
+    long_transactions: list[str] | None = Field(
+        default=None,
+        description="Before the promotion, up to 20 transactional ids that have an open transaction on the primary with a timeout of more than a minute. A switchover aborts these transactions, so stop their producers first. Final numbers are replaced with `*`. Not set if the primary's operator can't report them.",
+    )
     promotion: PromotionMode | None = Field(
         default=None, description="The kind of promotion that is in progress, or that has finished."
     )

@@ -32,6 +32,7 @@ _ADDED_TO_STATUS: Final = (
     "seconds_left",
     "missing",
     "standby",
+    "applications",
 )
 """Release 0.3.0 refuses a status with other fields than its own, so these are stored beside the status."""
 
@@ -63,6 +64,8 @@ _RECORD: Final = TypeAdapter(RestoreRecord)
 def encode_record(record: RestoreRecord) -> bytes:
     """A record as JSON."""
     document = _RECORD.dump_python(record, mode="json")
+    if (standby := document["status"]["standby"]) is not None:
+        del standby["long_transactions"]  # release 0.4.0 refuses this field, which only applies before a promotion
     document["added_to_status"] = {name: document["status"].pop(name) for name in _ADDED_TO_STATUS}
     return json.dumps(document, separators=(",", ":")).encode()
 

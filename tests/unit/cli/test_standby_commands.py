@@ -83,6 +83,7 @@ class Regions:
         self.change(
             report(id="s1", state="Following", primaryKafkaId="E", timeline=1, completeUntil=ago(40), delaySeconds=9)
         )
+        self.change(report(longTransactions=[]))
 
     def add(self, kind, name, spec):
         metadata = {"name": name, "namespace": "ns", "uid": name, "generation": 1, "creationTimestamp": ago(0)}
@@ -130,8 +131,8 @@ def regions(monkeypatch):
     return made
 
 
-def run(line, code=0):
-    result = CliRunner().invoke(app, [*shlex.split(line), "-n", "ns"], catch_exceptions=False)
+def run(line, code=0, typed=None):
+    result = CliRunner().invoke(app, [*shlex.split(line), "-n", "ns"], input=typed, catch_exceptions=False)
     assert result.exit_code == code, result.output
     return result
 
@@ -200,6 +201,56 @@ def test_a_switchover_prints_each_step_once(regions):
     assert advice.startswith("Start each client when its User is Ready")
     assert result.stdout.startswith("west: it is the primary\n")
     assert regions.promote == SWITCHOVER
+
+
+@pytest.fixture
+def terminal(monkeypatch):
+    monkeypatch.setattr("sluice.cli.standby.promote.is_interactive", lambda: True)
+
+
+@pytest.mark.parametrize("verb", ["switchover", "failover --reason INC-1"])
+def test_the_applications_steps_are_printed_before_and_after_a_promotion(regions, terminal, verb):
+    steps = [{"type": "KafkaStreams", "names": ["shop"], "count": 1, "message": "delete its state"}]
+    regions.change({"status": {"restore": {"applications": steps}}})
+    assert "Applications:  delete its state" in run("standby show west").stdout
+    assert json.loads(run("standby show west -o json").stdout)["standby"]["applications"] == steps
+    regions.later = [report_promotion()]
+    before, after = run(f"standby {verb} west").stderr.split("requested a ")
+    assert "  - delete its state" in before
+    assert "  - delete its state" in after
+    assert "Applications:  delete its state" in run("standby show west").stdout
+
+
+@pytest.mark.parametrize(("names", "text"), [(["totals-*"], "minute: totals-*. A switchover"), (None, "is unknown")])
+def test_a_switchover_asks_on_a_terminal_before_it_aborts_long_transactions(regions, terminal, names, text):
+    regions.change(report(longTransactions=names))
+    assert text in run("standby show west").stdout
+    assert json.loads(run("standby show west -o json").stdout)["standby"]["longTransactions"] == names
+    assert text in run("standby switchover west --dry-run").stderr
+    assert text in run("standby switchover west", 1, typed="n\n").stderr
+    assert not regions.patches
+    run("standby switchover west --timeout 0", 3, typed="y\n")
+    assert regions.promote == SWITCHOVER
+    assert text not in run("standby switchover west --timeout 0", 3).stderr
+
+
+@pytest.mark.parametrize(("flag", "is_terminal"), [("--yes", True), ("", False)])
+def test_a_script_is_warned_of_long_transactions_but_not_asked(regions, monkeypatch, flag, is_terminal):
+    monkeypatch.setattr("sluice.cli.standby.promote.is_interactive", lambda: is_terminal)
+    regions.change(report(longTransactions=["totals-*"]))
+    regions.later = [report_promotion()]
+    assert "totals-*" in run(f"standby switchover west {flag}").stderr
+
+
+def test_a_blocker_that_appears_during_the_question_prevents_the_request(regions, terminal, monkeypatch):
+    def confirm(*_, **__):
+        regions.change(report(switchoverBlockers=["a replay is running"]))
+        return True
+
+    monkeypatch.setattr("typer.confirm", confirm)
+    regions.change(report(longTransactions=["totals-*"]))
+    assert "a replay is running" in run("standby switchover west", 1).stderr
+    assert not regions.patches
 
 
 def test_a_blocked_switchover_leaves_no_request_that_would_start_later(regions):

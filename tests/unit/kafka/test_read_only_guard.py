@@ -31,7 +31,14 @@ from sluice.kafka.read_only import READS
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.connection import Connection
 from sluice.kafka.wire.fetch_produce import FETCH, PRODUCE
-from sluice.plan.kafka_types import AclBinding, NewTopic, PartitionDescription, TopicDescription, TopicPartition
+from sluice.plan.kafka_types import (
+    AclBinding,
+    NewTopic,
+    PartitionDescription,
+    TopicDescription,
+    TopicPartition,
+    TransactionListing,
+)
 from sluice.plan.probe_topic import ProbePlan
 from tests.unit.engine.world import ADDRESS, World
 
@@ -43,6 +50,7 @@ ACL: Final = AclBinding("Topic", "orders", "Literal", "User:shop", "*", "Read", 
 
 WRITES: Final[dict[str, Callable[[Any], Awaitable[Any]]]] = {
     "abort_open_transactions": lambda kafka: kafka.abort_open_transactions(),
+    "abort_transactions": lambda kafka: kafka.abort_transactions([TransactionListing("shop", 1, "Ongoing", 0)]),
     "add_voter": lambda kafka: kafka.add_voter(1, DIRECTORY, ("CONTROLLER", "localhost", 9090)),
     "alter_broker_configs": lambda kafka: kafka.alter_broker_configs({"log.retention.ms": "1"}),
     "alter_group_config": lambda kafka: kafka.alter_group_config("readers", {"share.isolation.level": None}),

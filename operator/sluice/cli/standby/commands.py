@@ -56,6 +56,9 @@ def switchover(
             "--clients-stopped", help="Confirm that you have stopped all clients of a primary that Sluice can't close."
         ),
     ] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", "-y", help="Don't ask for confirmation before aborting long transactions.")
+    ] = False,
     dry_run: DryRun = False,
     timeout: Timeout = 600,
     namespace: Namespace = None,
@@ -63,13 +66,16 @@ def switchover(
 ) -> None:
     """Close the primary, copy its last records to this standby, and make the standby the primary.
 
+    A switchover aborts open transactions. On a terminal, the command asks first if the primary has transactions with
+    a timeout of more than a minute, or if that is unknown.
+
     The exit code is 1 if the switchover is refused, blocked or cancelled. It is 3 if the switchover is still waiting
     or running after --timeout, or has ended without all records. Run the command again to keep waiting.
     """
     from sluice.api.standby import PromotionMode
     from sluice.cli.standby.promote import PromotionFlags, run_promotion
 
-    flags = PromotionFlags(PromotionMode.SWITCHOVER, reason.strip(), clients_stopped, dry_run, timeout, context)
+    flags = PromotionFlags(PromotionMode.SWITCHOVER, reason.strip(), clients_stopped, dry_run, timeout, context, yes)
     raise typer.Exit(run_promotion(cluster, flags, namespace, context))
 
 

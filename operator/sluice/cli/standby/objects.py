@@ -10,10 +10,12 @@ from sluice.api.archive import HandoverStatus
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
 from sluice.api.objects import Archive, Cluster, clusters_of, find_condition, key_of, parse
 from sluice.api.reasons import Reason
+from sluice.api.restore import RestoreStatus
 from sluice.api.standby import Promotion, StandbyState, StandbyStatus
 from sluice.cli.kubernetes import get_resource
 from sluice.kube.client import Kube
 from sluice.plan.browse.standby_view import summarise_standby
+from sluice.plan.standby.transactions import describe_long_transactions
 from sluice.plan.times import format_time
 
 KIND: Final = "MessagingCluster"
@@ -63,6 +65,16 @@ def explain_stale_status(cluster: Cluster) -> str | None:
             " conditions, that its operator is running, and that this computer's clock is correct"
         )
     return None if is_spec_processed(cluster) else "the operator hasn't processed the latest change to the spec yet"
+
+
+def list_application_messages(restore: RestoreStatus | None) -> list[str]:
+    """The steps that applications need. An operator from before 0.5.0 reports none."""
+    return [step.message for step in (restore.applications if restore else None) or ()]
+
+
+def describe_transactions(standby: StandbyStatus) -> str:
+    """The primary's long transactions, and what a switchover does to them."""
+    return describe_long_transactions(standby.long_transactions, can_abort=not standby.stop_clients_because)
 
 
 def explain_missing_standby(cluster: Cluster) -> str:

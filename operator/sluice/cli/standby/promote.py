@@ -6,6 +6,7 @@ import shlex
 from dataclasses import dataclass
 from typing import Any, Final
 
+import typer
 from pydantic import ValidationError
 
 from sluice.api.base import ConditionType
@@ -18,7 +19,7 @@ from sluice.cli.node.request import explain_interruption
 from sluice.cli.printing import INCOMPLETE, format_output, print_lines, print_note
 from sluice.cli.progress import ProgressBar
 from sluice.cli.standby import objects
-from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
+from sluice.cli.usage_errors_and_suggestions import fail, is_interactive, list_place_flags
 from sluice.kube.client import Kube
 from sluice.plan.handover.closure import was_demoted
 from sluice.plan.text import join_sentences, name_items
@@ -38,6 +39,7 @@ class PromotionFlags:
     dry_run: bool
     seconds: float
     context: str | None
+    yes: bool = False
 
     @property
     def noun(self) -> str:
@@ -78,6 +80,10 @@ async def run_promotion(kube: Kube, name: str, flags: PromotionFlags, namespace:
     pending = objects.find_requested_promotion(cluster)
     promotion = _choose_promotion(cluster, standby, pending, flags)
     promote: dict[str, Any] = {field: value for field, value in promotion.manifest().items() if value}
+    if promotion is not pending:
+        _print_application_steps(cluster.status.restore, f"After the {flags.noun}, applications need these steps:")
+        if flags.mode is PromotionMode.SWITCHOVER:
+            await _confirm_transactions(kube, cluster, standby, flags)
     if flags.dry_run:
         print_note(f"nothing was changed. To request the {flags.noun}, add this to the manifest of {name}:")
         print(format_output({"spec": {"restoreFrom": {"promote": promote}}}, "yaml"))
@@ -124,6 +130,27 @@ def _require_no_blockers(cluster: Cluster, standby: StandbyStatus, flags: Promot
     if blockers:
         lines = "".join(f"\n  - {blocker}" for blocker in blockers)
         fail(f"a switchover to {cluster.name} can't start now, so nothing was changed:{lines}")
+
+
+def _print_application_steps(restore: RestoreStatus | None, heading: str) -> None:
+    if messages := objects.list_application_messages(restore):
+        for line in (heading, *(f"  - {message}" for message in messages)):
+            print_note(line)
+
+
+async def _confirm_transactions(kube: Kube, cluster: Cluster, standby: StandbyStatus, flags: PromotionFlags) -> None:
+    """Print the long transactions that the switchover may abort, and on a terminal let the user stop here."""
+    if standby.long_transactions == []:
+        return
+    print_note(f"warning: {objects.describe_transactions(standby)}")
+    if flags.yes or flags.dry_run or standby.stop_clients_because or not is_interactive():
+        return
+    if not typer.confirm("Switch over, and abort all open transactions?", err=True):
+        fail("the switchover wasn't requested, so nothing was changed")
+    current: Cluster = await get_resource(kube, *cluster.key)  # the user may have taken a long time to respond
+    _choose_promotion(
+        current, objects.get_standby(current) or standby, objects.find_requested_promotion(current), flags
+    )
 
 
 async def _follow_promotion(kube: Kube, cluster: Cluster, flags: PromotionFlags) -> Cluster:
@@ -208,6 +235,7 @@ def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
 def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus, wanted: PromotionMode) -> int:
     name, previous = cluster.name, standby.previous_primary
     print_lines(f"{name}: {restore.message}", *([previous.message] if previous else []))
+    _print_application_steps(restore, "Before you start your applications, take these steps:")
     print_note("Start each client when its User is Ready, because the Users get their ACLs just after the promotion.")
     for warning in restore.warnings:
         print_note(f"warning: {warning}")

@@ -100,6 +100,11 @@ def _label_lines(label: str, lines: Iterable[str]) -> list[tuple[str, str]]:
     return [("" if number else label, line) for number, line in enumerate(lines)]
 
 
+def _describe_restore(restore: RestoreStatus) -> dict[str, Any]:
+    steps = None if restore.applications is None else [step.manifest() for step in restore.applications]
+    return {"message": restore.message, "warnings": restore.warnings, "applications": steps}
+
+
 def _show_standby(
     cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus, summary: StandbySummary
 ) -> _StandbySection:
@@ -128,6 +133,8 @@ def _show_standby(
         ("Groups", standby.groups_time and f"offsets as of {standby.groups_time}"),
         *judge("Switchover", standby.switchover_blockers, switchover),
         *judge("Failover", standby.failover_blockers, "possible"),
+        ("Transactions", None if stale else objects.describe_transactions(standby)),
+        *_label_lines("Applications", objects.list_application_messages(restore)),
         *_label_lines("Warnings", restore.warnings),
     ]
     data = {
@@ -136,8 +143,8 @@ def _show_standby(
         "staleBecause": stale,
         "canSwitchOver": None if stale else not standby.switchover_blockers,
         "canFailOver": None if stale else not standby.failover_blockers,
-        "message": restore.message,
-        "warnings": restore.warnings,
+        "longTransactions": None if stale else standby.long_transactions,
+        **_describe_restore(restore),
     }
     is_blocked = bool(standby.switchover_blockers or standby.failover_blockers)
     return _StandbySection(format_fields(fields), data, INCOMPLETE if stale or is_promoting else int(is_blocked))
@@ -157,11 +164,12 @@ def _show_promoted(cluster: Cluster, restore: RestoreStatus, standby: StandbySta
         ("Result", restore.message),
         ("Old primary", previous.message if previous else None),
         ("Archive", archived if is_tracked else None),
+        *_label_lines("Applications", objects.list_application_messages(restore) if is_tracked else ()),
         *_label_lines("Warnings", restore.warnings),
     ]
     text = join_sections(format_fields(fields), _format_stranded(previous.stranded if previous else None))
     has_problem = previous and (previous.state is PreviousPrimaryState.MAY_BE_OPEN or previous.stranded_offsets)
-    data = {**standby.manifest(), "message": restore.message, "warnings": restore.warnings}
+    data = {**standby.manifest(), **_describe_restore(restore)}
     return _StandbySection(text, data, 1 if has_problem else 0)
 
 

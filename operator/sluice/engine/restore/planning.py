@@ -26,6 +26,7 @@ from sluice.plan.archive.writer_full_copy_decisions import find_compacted_topics
 from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
+from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.restore.frozen_plan import RESTORE, NumberedPoint, RestorePlan, TopicCoverage
 from sluice.plan.restore.missing_records_confirmation import ask_for_holes, list_allowed_objects, warn_of_known_damage
 from sluice.plan.restore.previous_topic_ids import TopicLifetime, find_other_ids
@@ -116,6 +117,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom, plan_hash: str =
     await find_lifted_settings(current)
     plan = await add_tiered_storage(current, plan)
     room = await check_room(current, plan, existing)
+    facts["applications"] = list_application_steps(chosen.point)
     status = _describe_plan(plan, [*room.warnings, *warn_of_known_damage(plan, coverage)], facts)
     shown = (cluster.status.restore.missing if cluster.status.restore else None) or ()
     lacking = ask_for_holes(

@@ -15,6 +15,7 @@ from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby import status as standby_status
@@ -22,6 +23,7 @@ from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.progress import assess_progress
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.topics import find_erased_topics
+from sluice.plan.standby.transactions import warn_of_aborted_transactions
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms
 
@@ -57,6 +59,9 @@ async def finish_promotion(
     ).model_copy(update={"commit": applied.commit, "point_time": until, "groups": step.known.groups})
     warnings = [*progress.list_warnings(), *standby_status.warn_of_other_topics(applied.point)]
     warnings += step.handover.primary.warnings if step.handover.primary else ()
+    warnings += warn_of_aborted_transactions(step.handover.primary, request.mode)
+    applications = list_application_steps(applied.point, is_switchover=not is_failover)
+    status = status.model_copy(update={"applications": applications})
     await catalog.refresh_amendments()  # an Erasure that comes after this finds the promotion in the agreement
     if erased := sorted(find_erased_topics(record, catalog.amendments.erased)):
         warnings.append(
@@ -76,6 +81,8 @@ async def abandon_standby(current: RestorePass, workers: StandbyWorkers, record:
     found = await read_positions(current.admin, current.run_name, require_stable=True)
     positions = {place: position for place, position in found.items() if place in record.fills}
     status = standby_status.describe_standby(record, positions, StandbyState.FILLING)
+    if (shown := current.cluster.status.restore) is not None:
+        status = status.model_copy(update={"applications": shown.applications})
     plan = replace(record.plan, point_ms=current.context.archives.read_clock_ms())
     final = _make_final_record(record, plan, status, positions, "")
     warnings = [*assess_progress(record, {}, positions).list_warnings(), *await _open_topics(current, final, positions)]

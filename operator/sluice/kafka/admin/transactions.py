@@ -25,6 +25,9 @@ _UNKNOWN_ID: Final = 105
 _STILL_ENDING: Final = 51
 """``CONCURRENT_TRANSACTIONS``: the coordinator has started to abort the transaction."""
 _UNFINISHED: Final = ("Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence")
+_ANY_ID: Final = "permission-check.sluice.dev"
+"""A transactional id that only an ACL for all ids covers, since it doesn't have the prefix of Sluice's own ids."""
+_ID_DENIED: Final = 53
 
 
 class TransactionAdmin(OffsetAdmin):
@@ -90,8 +93,18 @@ class TransactionAdmin(OffsetAdmin):
 
         Returns whether any transaction was unfinished. Its markers may not be written yet.
         """
-        unfinished, codes = await self.list_transactions(_UNFINISHED), {}
-        for listed in unfinished:
+        unfinished = await self.list_unfinished_transactions()
+        await self.abort_transactions(unfinished)
+        return bool(unfinished)
+
+    async def list_unfinished_transactions(self) -> list[TransactionListing]:
+        """The transactions that we may see, and that are open or whose markers aren't all written yet."""
+        return await self.list_transactions(_UNFINISHED)
+
+    async def abort_transactions(self, transactions: Sequence[TransactionListing]) -> None:
+        """Abort those of these transactions that were open when they were listed."""
+        codes = {}
+        for listed in transactions:
             if listed.state == "Ongoing":
                 what = f"aborting transaction {listed.transactional_id}"
                 request = InitProducerIdRequest(
@@ -105,12 +118,25 @@ class TransactionAdmin(OffsetAdmin):
         for what, code in codes.items():
             if code != _STILL_ENDING:
                 check_error_code(code, what)
-        return bool(unfinished)
+
+    async def require_all_transactions_visible(self) -> None:
+        """Raise `KafkaRefusedError` unless we may describe any transactional id, since listings omit the hidden ones.
+
+        Kafka checks the permission first, so the broker doesn't have to be the id's coordinator.
+        """
+        response = await self.read(DescribeTransactionsRequest(transactional_ids=[_ANY_ID]), "transactions")
+        for state in response.transaction_states:
+            if state.error_code == _ID_DENIED:
+                check_error_code(state.error_code, "transactions")
 
     async def open_transactions(self, producers: Collection[int]) -> list[TransactionDescription]:
         """Open transactions of these producers that we may see, as their coordinators report them (KIP-664)."""
+        return await self.describe_transactions(await self.list_transactions(producers=producers))
+
+    async def describe_transactions(self, listings: Sequence[TransactionListing]) -> list[TransactionDescription]:
+        """Those of the listed transactions that are still open."""
         ids: dict[int, list[str]] = defaultdict(list)
-        for listed in await self.list_transactions(producers=producers):
+        for listed in listings:
             ids[listed.coordinator].append(listed.transactional_id)
         transactions = []
         for coordinator, mine in ids.items():

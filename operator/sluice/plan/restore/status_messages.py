@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final, NamedTuple
 
 from sluice.api.restore import MOST_LISTED_TOPICS, RestoredTopicSize, RestorePhase, RestoreStatus
+from sluice.plan.restore.application_steps import refer_to_application_steps
 from sluice.plan.restore.frozen_plan import CAVEAT, RestorePlan
 from sluice.plan.restore.missing_records_confirmation import MissingConsent
 from sluice.plan.restore.progress import Positions, count_bytes, count_records, measure_percent
@@ -135,9 +136,10 @@ def report_result(
         message = f"restored {plan.describe()}, with {format_count(counts['records'], 'record')}"
         if missing := sum(position.counts.expired + position.counts.invalid for position in positions.values()):
             message += f", but without {format_count(missing, 'offset')} that the archive was missing"
+    steps = refer_to_application_steps(started.applications)
     result = {
         "phase": RestorePhase.ABANDONED if is_abandoned else RestorePhase.COMPLETED,
-        "message": f"{message}. {CAVEAT}" + (". See status.restore.warnings" if warnings else ""),
+        "message": f"{message}. {CAVEAT}{steps}" + (". See status.restore.warnings" if warnings else ""),
         "completion_time": format_time(now),
         "warnings": warnings,
     }

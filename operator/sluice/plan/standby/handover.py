@@ -47,6 +47,8 @@ class PrimaryReport:
         waits_for: during a switchover, what it is waiting for.
         warnings: things that a promotion doesn't carry over.
         is_recently_verified: a verification of the archive has succeeded within the last day.
+        long_transactions: the producers with open transactions that have a long timeout; None if that is unknown.
+        aborted_transactions: the transactional ids that the current switchover has aborted; None if that is unknown.
     """
 
     blockers: tuple[str, ...] = ()
@@ -57,6 +59,8 @@ class PrimaryReport:
     waits_for: str = ""
     warnings: tuple[str, ...] = ()
     is_recently_verified: bool = False
+    long_transactions: tuple[str, ...] | None = None
+    aborted_transactions: tuple[str, ...] | None = None
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ from datetime import datetime
 from sluice.api.objects import Cluster
 from sluice.api.restore import RestoreFrom, RestorePhase
 from sluice.api.standby import MOST_LISTED, PromotionMode, StandbyState
+from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.restore.frozen_plan import NumberedPoint
 from sluice.plan.restore.progress import Positions
 from sluice.plan.restore.status_messages import RestoreReport
@@ -55,6 +56,7 @@ def report_standby(
     is_cancelled = record.promotion is not None and seen.handover.cancelled == record.promotion.request.id
     if is_cancelled and decision.action is PromotionAction.BLOCK:
         of_switchover.append(decision.message)
+    long_transactions = primary.long_transactions if primary else None
     status = standby_status.update_standby(
         standby_status.describe_standby(record, seen.positions, state),
         complete_until=seen.complete_until,
@@ -64,6 +66,7 @@ def report_standby(
         switchover_blockers=of_switchover or None,
         failover_blockers=[*blockers.problems, *unfilled] or None,
         stop_clients_because=(primary and primary.stop_clients_because) or None,
+        long_transactions=None if long_transactions is None else list(long_transactions),
     )
     ignored = warn_of_ignored_fields(record.id, spec.promote.standby_id if spec.promote else None, follows=spec.follow)
     following = f"this cluster is a standby of Kafka cluster {record.primary_kafka_id}"
@@ -74,6 +77,7 @@ def report_standby(
         "newest_commit": seen.newest.commit,
         "groups": seen.groups,
         "missing": list(blockers.entries[:MOST_LISTED]) or None,
+        "applications": list_application_steps(seen.newest.point),
         "warnings": [
             *ignored,
             *seen.warnings,

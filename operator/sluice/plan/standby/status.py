@@ -17,6 +17,7 @@ from sluice.api.standby import (
     StrandedRange,
 )
 from sluice.plan.archive.commits import RestorePoint
+from sluice.plan.restore.application_steps import refer_to_application_steps
 from sluice.plan.restore.progress import Positions, count_bytes, count_records, measure_percent
 from sluice.plan.standby.handover import LossReport
 from sluice.plan.standby.record import StandbyRecord
@@ -116,9 +117,10 @@ def report_standby_end(
             "the standby was abandoned, so this cluster is now an independent copy that may be missing records. It"
             " hasn't replaced the primary, so make sure that clients use only one of the two clusters"
         )
+    steps = refer_to_application_steps(status.applications)
     result = {
         "phase": RestorePhase.COMPLETED if mode else RestorePhase.ABANDONED,
-        "message": f"{message}. {_NEW_OFFSETS}" + (". See status.restore.warnings" if warnings else ""),
+        "message": f"{message}. {_NEW_OFFSETS}{steps}" + (". See status.restore.warnings" if warnings else ""),
         "completion_time": format_time(now),
         "warnings": list(warnings),
     }

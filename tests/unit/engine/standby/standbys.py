@@ -27,7 +27,7 @@ async def create_standby(world, restore=FOLLOW, **spec):
     await archive_kafka(world)
     world.primary = await lose_everything(world, restore, **spec)
     world.network.add(PRIMARY, world.primary)
-    await change_handover(world, primary=PrimaryReport())
+    await change_handover(world, primary=PrimaryReport(long_transactions=(), aborted_transactions=()))
     await world.settle(CLUSTER)  # the first reconciliation only makes the cluster's other objects wait
     return world.primary
 

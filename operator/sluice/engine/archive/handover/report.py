@@ -50,6 +50,8 @@ async def build_primary_report(scan: ArchiveScan, handover: Handover, topics: To
         defaults=before.defaults if is_closing else {**before.defaults, **await _read_defaults(scan)},
         warnings=before.warnings if is_closing else await _warn_of_share_groups(scan),
         is_recently_verified=is_recently_verified(scan.archive, scan.context.clock()),
+        long_transactions=before.long_transactions,
+        aborted_transactions=before.aborted_transactions,
     )
 
 

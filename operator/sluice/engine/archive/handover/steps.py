@@ -12,6 +12,7 @@ from sluice.engine.archive.bucket import AGAIN_SECONDS, NO_TOPICS, choose_scan_t
 from sluice.engine.archive.handover.agreement import PrimaryAgreement
 from sluice.engine.archive.handover.previous_primary import LossUpdates, keep_closed
 from sluice.engine.archive.handover.switchover import ClosingWatch, close_primary, reopen_primary, report_or_accept
+from sluice.engine.archive.handover.transactions import read_open_transactions
 from sluice.engine.archive.maintenance import end_maintenance
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.archive.writer import stop_writer
@@ -23,6 +24,7 @@ from sluice.kafka.errors import KafkaError
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.handover.acceptance import SWITCHING
 from sluice.plan.standby.handover import HandoverStage
+from sluice.plan.standby.transactions import TransactionWatch, track_long_transactions
 
 _SOON: Final = Outcome(1.0)
 
@@ -33,11 +35,13 @@ class HandoverSteps:
     def __init__(self) -> None:
         self._watches: dict[Key, ClosingWatch] = {}
         self._losses: dict[Key, LossUpdates] = {}
+        self._transactions: dict[Key, TransactionWatch] = {}
 
     def forget(self, key: Key) -> None:
         """Drop what is remembered about an Archive."""
         self._watches.pop(key, None)
         self._losses.pop(key, None)
+        self._transactions.pop(key, None)
 
     async def follow_outcome(self, scan: ArchiveScan) -> Reports | None:
         """Step: act on a promotion or a cancellation. It runs before the writer's steps, because these may fail."""
@@ -83,18 +87,28 @@ class HandoverSteps:
         await agreement.show(detail)
         if agreement.handover.stage in SWITCHING:
             return {key: _SOON}
-        self.forget(key)
+        self._watches.pop(key, None)
+        self._losses.pop(key, None)
         return None
 
     async def _advance(self, agreement: PrimaryAgreement) -> None:
         key = agreement.scan.archive.key
         if agreement.handover.stage not in SWITCHING:
-            await report_or_accept(agreement)
+            await report_or_accept(agreement, await self._find_long_transactions(agreement))
         if agreement.handover.stage in SWITCHING and (request := agreement.handover.request) is not None:
             if key not in self._watches or self._watches[key].request_id != request.id:
                 await agreement.show()  # before any ACL, because `abandon_switchover` relies on the status
                 self._watches[key] = ClosingWatch(request.id)
             await close_primary(agreement, request, self._watches[key])
+
+    async def _find_long_transactions(self, agreement: PrimaryAgreement) -> tuple[str, ...] | None:
+        scan, report = agreement.scan, agreement.handover.primary
+        found = await read_open_transactions(scan)
+        now = scan.context.clock()
+        watch = self._transactions.get(scan.archive.key) or TransactionWatch(now)
+        watch, names = track_long_transactions(watch, report.long_transactions if report else None, found, now)
+        self._transactions[scan.archive.key] = watch
+        return names
 
     async def _step_down(self, agreement: PrimaryAgreement) -> Outcome:
         scan, key = agreement.scan, agreement.scan.archive.key

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from sluice.engine.archive.handover.agreement import PrimaryAgreement
 from sluice.engine.archive.handover.observation import Topics, read_logs, read_stable_groups, select_client_topics
 from sluice.engine.archive.handover.report import build_primary_report
+from sluice.engine.archive.handover.transactions import abort_transactions
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.journal import audit, ledger
 from sluice.journal.audit_entries import AuditFact
@@ -32,11 +32,15 @@ class ClosingWatch:
     groups: Standstill | None = None
 
 
-async def report_or_accept(agreement: PrimaryAgreement) -> None:
+async def report_or_accept(agreement: PrimaryAgreement, long_transactions: tuple[str, ...] | None) -> None:
     """Keep the report of an open primary current, and accept a requested switchover if nothing prevents it."""
     scan, handover = agreement.scan, agreement.handover
     topics = await scan.admin.describe_topics()
-    report = await build_primary_report(scan, handover, topics)
+    report = replace(
+        await build_primary_report(scan, handover, topics),
+        long_transactions=long_transactions,
+        aborted_transactions=None if long_transactions is None else (),
+    )
     if (request := handover.request) is None:
         await agreement.write(replace(handover, primary=report))
     elif refusal := (
@@ -111,9 +115,9 @@ async def close_primary(agreement: PrimaryAgreement, request: PromotionRequest, 
     decision = closing.decide_closing(seen, now, uses_acls=uses_acls)
     waits_for = decision.waits_for
     if decision.aborts_transactions:
-        with suppress(KafkaRefusedError):  # without the permission, they end at their timeout
-            if await admin.abort_open_transactions():  # one of them may have committed offsets at the last moment
-                waits_for = waits_for or "aborting open transactions"
+        report, were_unfinished = await abort_transactions(agreement, replace(report, waits_for=waits_for))
+        if were_unfinished:  # one of them may have committed offsets at the last moment
+            waits_for = waits_for or "aborting open transactions"
     final = None if waits_for or commit is None else FinalState(commit.number, groups)
     stage = HandoverStage.CLOSED if final else HandoverStage.CLOSING
     await agreement.write(
