@@ -4456,6 +4456,37 @@ spec:
                     items:
                       type: string
                     type: array
+                  applications:
+                    items:
+                      description: A step that you have to take for applications of one type before they use this cluster.
+                      properties:
+                        type:
+                          description: Type of the applications. `Checkpoints` is always listed, because Sluice can't recognize
+                            jobs that store offsets outside Kafka.
+                          enum:
+                          - KafkaStreams
+                          - KafkaConnect
+                          - Checkpoints
+                          type: string
+                        names:
+                          items:
+                            type: string
+                          type: array
+                          description: The first 100 application ids for Kafka Streams, or offsets topics for Kafka Connect.
+                        count:
+                          type: integer
+                          description: Number of recognized applications of this type.
+                          format: int64
+                        message:
+                          description: What you have to do.
+                          type: string
+                      required:
+                      - type
+                      - message
+                      type: object
+                    type: array
+                    description: The steps that your applications need before they use this cluster, which Sluice can't take
+                      for you.
                   standby:
                     description: The state of the standby, if `spec.restoreFrom.follow` is set.
                     properties:
@@ -4510,6 +4541,14 @@ spec:
                       stopClientsBecause:
                         type: string
                         description: The reason why Sluice can't close the primary. If it is set, a switchover requires `clientsStopped`.
+                      longTransactions:
+                        items:
+                          type: string
+                        type: array
+                        description: Before the promotion, up to 20 transactional ids that have an open transaction on the
+                          primary with a timeout of more than a minute. A switchover aborts these transactions, so stop their
+                          producers first. Final numbers are replaced with `*`. Not set if the primary's operator can't report
+                          them.
                       promotion:
                         description: The kind of promotion that is in progress, or that has finished.
                         enum:
