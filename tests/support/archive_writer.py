@@ -6,6 +6,7 @@ import hashlib
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from pathlib import Path
 
 from kafka.record.memory_records import MemoryRecords
@@ -14,7 +15,7 @@ from sluice.archive.chain import AmendmentChain, CommitChain
 from sluice.archive.packs import open_chunk
 from sluice.archive.store import ObjectStore
 from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.archive.commits import ArchiveCommit, GapCause, KeyId, PartitionId
+from sluice.plan.archive.commits import ArchiveCommit, Chunk, GapCause, KeyId, PartitionId, RestorePoint
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.worker.archiver.assignment import WriterTopics
 
@@ -87,15 +88,24 @@ class WrittenArchive:
             for chunk in commit.chunks:
                 if chunk.place != place or (chunk.base and not newest_copy):
                     continue
-                sealed = await self.store.get_range(chunk.pack.name, chunk.at, chunk.size, chunk.pack.version)
-                batches = MemoryRecords(bytes(open_chunk(ARCHIVE_ID, chunk, derive_test_key(chunk.key), sealed)))
-                found = [
-                    (r.offset, r.key, r.value, r.timestamp) for batch in iter(batches.next_batch, None) for r in batch
-                ]
-                assert len(found) == chunk.records
-                found = [record for record in found if chunk.first <= record[0] < chunk.end]
+                found = await self._read_chunk(chunk)
                 if chunk.base:
                     records = sorted([r for r in records if not chunk.first <= r[0] < chunk.end] + found)
                 else:
                     records += found
         return records
+
+    async def read_tail(self, point: RestorePoint, place: PartitionId) -> list[tuple]:
+        """The same for a partition's records in the tail of a point."""
+        (end,) = (topic.ends[place.partition] for topic in point.topics if topic.topic_id == place.topic_id)
+        chunks = [chunk for chunk in point.tail.chunks if chunk.place == place]
+        assert all(before.end == after.first for before, after in pairwise(chunks))
+        assert not chunks or chunks[0].first <= end
+        return [record for chunk in chunks for record in await self._read_chunk(chunk) if record[0] >= end]
+
+    async def _read_chunk(self, chunk: Chunk) -> list[tuple]:
+        sealed = await self.store.get_range(chunk.pack.name, chunk.at, chunk.size, chunk.pack.version)
+        batches = MemoryRecords(bytes(open_chunk(ARCHIVE_ID, chunk, derive_test_key(chunk.key), sealed)))
+        found = [(r.offset, r.key, r.value, r.timestamp) for batch in iter(batches.next_batch, None) for r in batch]
+        assert len(found) == chunk.records
+        return [record for record in found if chunk.first <= record[0] < chunk.end]

@@ -94,7 +94,15 @@ class IndependentReader:
                 else:
                     limit = min(limit, chunk["first"])
         by_offset = _list_by_offset(sorted(chunks, key=lambda chunk: chunk["damaged"]))
-        return {offset: having[0] for offset, having in by_offset.items() if start <= offset < end}
+        chosen = {offset: having[0] for offset, having in by_offset.items() if start <= offset < end}
+        tail = _list_chunks(own["point"]["tail"]) if "tail" in own["point"] else []
+        if {chunk["key"] for chunk in tail} <= self.keys.keys() - {
+            tuple(r["key"]) for r in self.amendments["replaced"]
+        }:
+            for chunk in tail:
+                if (chunk["key"][0], chunk["partition"]) == (topic_id, partition):
+                    chosen |= dict.fromkeys(range(max(end, chunk["first"]), chunk["end"]), chunk)
+        return chosen
 
     def _list(self, folder):
         return sorted(name for name in self.objects if name.startswith(folder))

@@ -251,8 +251,32 @@ class Catalog:
 
     async def walk_for_restore(self, ranges: OffsetRanges, commit: int) -> ChunkWalk:
         """The chunks that a restore of this commit's point reads, as in `chunks`. The walk goes on after damage."""
+        ranges, tail = await self.split_off_tail(ranges, commit)
         runs = await self.choose_copies(ranges, commit, True)
-        return ChunkWalk(self.tree, self.replace_chunks, runs, passes_damage=True)
+        return ChunkWalk(self.tree, self.replace_chunks, runs, passes_damage=True, tail=tail)
+
+    async def split_off_tail(self, ranges: OffsetRanges, commit: int) -> tuple[OffsetRanges, list[Chunk]]:
+        """The parts of ``ranges`` that were archived by this commit, and the rest as chunks of its point's tail."""
+        partitions = (await self._add_up(commit)).partitions
+        archived = {
+            place: partitions[place].offset
+            for place, (_, end) in ranges.items()
+            if place in partitions and partitions[place].offset < end
+        }
+        point = (await self.read_commit(commit)).point if archived else None
+        if point is None or point.tail is None:
+            return ranges, []
+        tail = []
+        for chunk in point.tail.chunks:
+            if chunk.place in archived:
+                start, end = ranges[chunk.place]
+                if max(start, archived[chunk.place], chunk.first) < min(end, chunk.end):
+                    tail.append(chunk._replace(end=min(end, chunk.end)))
+        with_tail = {chunk.place for chunk in tail}
+        before_tail = {
+            place: (start, archived[place] if place in with_tail else end) for place, (start, end) in ranges.items()
+        }
+        return {place: (start, end) for place, (start, end) in before_tail.items() if start < end}, tail
 
     async def choose_copies(
         self, ranges: OffsetRanges, as_of: int | None, newest_copy: bool

@@ -47,6 +47,7 @@ class ChunkWalk:
 
     ``replace_chunks`` applies the amendments to a commit. With ``passes_damage``, a commit or listing that can't be
     read yields `DamagedOffsets` for the partitions that needed it; otherwise it raises `DamagedArchiveError`.
+    The chunks of a restore point's ``tail`` come last.
     """
 
     def __init__(
@@ -56,14 +57,18 @@ class ChunkWalk:
         runs: Mapping[PartitionId, Sequence[ChunkRun]],
         *,
         passes_damage: bool = False,
+        tail: Sequence[Chunk] = (),
     ) -> None:
         self._tree, self._replace_chunks, self._passes_damage = tree, replace_chunks, passes_damage
         self._cursors = {place: _Cursor(place, of[0].first, of[0], list(of[:0:-1])) for place, of in runs.items()}
         self._is_after_damage = False
+        self._tail = tail
+        self._dropped: set[PartitionId] = set()
 
     def drop(self, place: PartitionId) -> None:
         """Find no more chunks of this partition."""
         self._cursors.pop(place, None)
+        self._dropped.add(place)
 
     async def by_commit(self) -> AsyncGenerator[list[Chunk | DamagedOffsets]]:
         """The chunks of one commit after the other: in the order of their packs, as far as their offsets allow."""
@@ -83,7 +88,7 @@ class ChunkWalk:
                     if found := self._take(commit.number, await self._read_chunks(commit)):
                         yield found
                     if not cursors:
-                        return
+                        break
             if found := self._end_damaged_runs(last + 1):
                 yield found
             if cursors and before == {place: cursor.offset for place, cursor in cursors.items()}:
@@ -91,6 +96,8 @@ class ChunkWalk:
                     f"archive commits {first} to {last} are missing records that their summaries list; verify the"
                     " archive"
                 )
+        if found := [chunk for chunk in self._tail if chunk.place not in self._dropped]:
+            yield found
 
     def _has_next(self, summary: CommitSummary) -> bool:
         # A restore may need a base that the summary lacks, since an unclean election after the base has cut it off.

@@ -23,6 +23,7 @@ from sluice.plan.archive.commits import (
     KeyId,
     Pack,
     PartitionId,
+    PointTail,
     RestorePoint,
     TopicAtPoint,
 )
@@ -151,7 +152,8 @@ def decode_commit(
 ) -> ArchiveCommit:
     """The reverse of `encode_commit`.
 
-    With ``wanted``, it has only the positions, chunks and gaps of these topic ids, and only the time of its point.
+    With ``wanted``, it has only the positions, chunks and gaps of these topic ids, and only the time of its point
+    and their chunks in its tail.
     """
     topics = read_topic_ids(document)
     positions = document["positions"] if with_positions else []
@@ -176,7 +178,7 @@ def decode_commit(
         base_ms=require_type(int, document["base_ms"]),
         chunks=decode_chunks(document, document["chunks"], wanted),
         gaps=gaps,
-        point=None if point is None else _decode_point(point, topics),
+        point=None if point is None else _decode_point(point, topics, wanted),
         point_commit=require_type(int, document["point_commit"]),
         stuck={
             PartitionId(topics[t], require_type(int, p)): require_type(str, reason)
@@ -200,13 +202,14 @@ def _encode_point(point: RestorePoint, topics: IndexTable[str]) -> Document:
         "sizes": [(topics[t.topic_id], *t.sizes) for t in point.topics if t.sizes],
         **({"held_back": _encode_offsets(point.held_back, topics)} if point.held_back else {}),
         "streams_metadata": _encode_metadata(point.streams_metadata, topics),
+        **({"tail": _encode_tail(point.tail)} if point.tail else {}),
         "other_metadata": list(point.other_metadata),
         "defaults": None if point.defaults is None else dict(point.defaults),
         **({"connect_offsets": [topics[t] for t in sorted(point.connect_offsets)]} if point.connect_offsets else {}),
     }
 
 
-def _decode_point(point: Document, topics: Mapping[int, str]) -> RestorePoint:
+def _decode_point(point: Document, topics: Mapping[int, str], wanted: Container[str] | None) -> RestorePoint:
     sizes = {row[0]: row[1:] for row in number_rows(point.get("sizes", []))}
     return RestorePoint(
         require_type(int, point["time_ms"]),
@@ -231,8 +234,28 @@ def _decode_point(point: Document, topics: Mapping[int, str]) -> RestorePoint:
         streams_metadata=_decode_metadata(point.get("streams_metadata"), topics),
         other_metadata=tuple(require_type(str, group) for group in point.get("other_metadata", ())),
         defaults=_decode_defaults(point.get("defaults")),
+        tail=_decode_tail(point["tail"], wanted) if "tail" in point else None,
         connect_offsets=frozenset(topics[t] for t in point.get("connect_offsets", [])),
     )
+
+
+def _encode_tail(tail: PointTail) -> Document:
+    topics: IndexTable[str] = IndexTable()
+    document = {
+        **encode_chunks(tail.chunks, topics),
+        "groups": {group: _encode_offsets(offsets, topics) for group, offsets in tail.groups.items()},
+        "streams_metadata": _encode_metadata(tail.streams_metadata, topics),
+    }
+    return {**document, "topics": list(topics)}
+
+
+def _decode_tail(tail: Document, wanted: Container[str] | None) -> PointTail:
+    chunks = decode_chunks(tail, tail["chunks"], wanted)
+    if wanted is not None:
+        return PointTail(chunks, {}, None)
+    topics = read_topic_ids(tail)
+    groups = {group: _decode_offsets(rows, topics) for group, rows in tail["groups"].items()}
+    return PointTail(chunks, groups, _decode_metadata(tail["streams_metadata"], topics))
 
 
 def _encode_metadata(metadata: GroupMetadata | None, topics: IndexTable[str]) -> Document | None:

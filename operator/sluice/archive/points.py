@@ -22,7 +22,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from sluice.archive.catalog import Catalog
+from sluice.archive.catalog import Catalog, OffsetRanges
 from sluice.archive.damage import assess_damage
 from sluice.archive.duplicate_copy_choice import PartitionCopies, list_ranges
 from sluice.concurrent_tasks import iterate_cooperatively
@@ -70,7 +70,10 @@ class PointSpans(NamedTuple):
 async def assess_topic(catalog: Catalog, commit: int, topic: TopicAtPoint) -> TopicAssessment:
     """Assess one topic of the restore point in ``commit``. Raises `ArchiveError`."""
     spans = enumerate(zip(topic.starts, topic.ends, strict=True))
-    ranges = {PartitionId(topic.topic_id, number): (start, end) for number, (start, end) in spans if start < end}
+    ranges: OffsetRanges = {
+        PartitionId(topic.topic_id, number): (start, end) for number, (start, end) in spans if start < end
+    }
+    ranges, tail = await catalog.split_off_tail(ranges, commit)
     all_copies = await catalog.list_point_copies(ranges, commit)
     missing, damaged, sizes, times, last, is_as_then = {}, {}, {}, list[int](), commit, True
     for place, span in ranges.items():
@@ -85,6 +88,9 @@ async def assess_topic(catalog: Catalog, commit: int, topic: TopicAtPoint) -> To
         last = max([last, *(run.last_commit for run in runs)])
         # Compare with the choice without later bases and without damage, which is what the point originally had.
         is_as_then = is_as_then and not holes and runs == PartitionCopies(copies.runs).choose_for_restore(*span)
+    for chunk in tail:
+        sizes[chunk.place.partition] = sizes.get(chunk.place.partition, 0) + chunk.size
+        times += [chunk.min_ms] if chunk.min_ms >= 0 else []
     is_exact = is_as_then or not await _is_compacted(catalog, topic.topic_id, topic.config)
     return TopicAssessment(missing, damaged, sizes, min(times, default=None), is_exact, last)
 

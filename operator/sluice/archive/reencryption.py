@@ -18,6 +18,7 @@ from sluice.archive.errors import DamagedArchiveError, NameTakenError
 from sluice.archive.packs import PackBuilder, describe_chunk
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.stored_chunks import read_stored_chunks
+from sluice.archive.tails import list_tail_chunks
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.amendments import ErasedKey, ReplacedKey
@@ -43,6 +44,7 @@ async def remove_erased_records(
     wanted: dict[str, _Days] = {}
     for topic_id in topic_ids:
         spans = await _find_erased_days(repository, topic_id, erased)
+        spans |= await _find_erased_days_of_tails(repository, topic_id, erased)
         again = again or any(last >= arguments["open_day"] for _, last, _ in spans)
         if repository.catalog.amendments.expiry.first_commit_of(topic_id) > 1:  # expired chunks can't be searched
             oldest = next((t.first_day for t in await repository.catalog.topics() if t.topic_id == topic_id), "")
@@ -113,6 +115,26 @@ async def _find_erased_days(
                 found = _remove_records(chunk, data, erased)[1]
             spans.update((first, day, uid) for uid in found)
             found_days.update([day] if found else ())
+    return spans
+
+
+async def _find_erased_days_of_tails(
+    repository: ArchiveRepository, topic_id: str, erased: tuple[ErasedKey, ...]
+) -> set[tuple[str, str, str]]:
+    """The same for the tails of restore points, which may have a record a day before its first ordinary copy."""
+    spans: set[tuple[str, str, str]] = set()
+    unknown = (
+        (commit, chunk)
+        async for commit, chunk in list_tail_chunks(repository, topic_id)
+        if chunk.first < find_erased_end(chunk.place, erased)
+    )
+    async with aclosing(read_stored_chunks(repository, unknown)) as chunks:
+        async for _, chunk, data in chunks:
+            if isinstance(data, DamagedArchiveError):  # it may have them, and somebody may put it back
+                found = {key.erasure for key in erased if chunk.first < key.ends.get(chunk.place, 0)}
+            else:
+                found = _remove_records(chunk, data, erased)[1]
+            spans.update((chunk.key.day, chunk.key.day, uid) for uid in found)
     return spans
 
 

@@ -177,6 +177,7 @@ class CommitSummary:
         previous: the hash that its first commit names. ``digest`` is the hash of its last.
         latest_ms: the latest time of a commit.
         point_ms: the earliest time of a restore point, if it has one.
+        tails: the ids of the topics with records in the tail of a restore point.
         runs: in a summary that was just read, the runs of all partitions. They are quicker to decode and search.
         cut_places: likewise, the partitions with an unclean election. Their runs lack the chunks that it has cut off.
     """
@@ -190,6 +191,7 @@ class CommitSummary:
     partitions: dict[PartitionId, PartitionSummary] = field(default_factory=dict)
     runs: Sequence[tuple[PartitionId, ChunkRun]] = field(default=(), compare=False)
     cut_places: Sequence[PartitionId] = field(default=(), compare=False)
+    tails: frozenset[str] = frozenset()
 
     def add(self, later: CommitSummary) -> None:
         """Extend it by the commits that follow. Raises `DamagedArchiveError` if their hashes don't."""
@@ -199,6 +201,7 @@ class CommitSummary:
             raise refuse_broken_link(commit_name(self.last + 1))
         self.last, self.digest, self.latest_ms = later.last, later.digest, max(self.latest_ms, later.latest_ms)
         self.point_ms = min((time for time in (self.point_ms, later.point_ms) if time is not None), default=None)
+        self.tails |= later.tails
         for topic_id, topic in later.topics.items():
             self.topics[topic_id] = self.topics[topic_id].join(topic) if topic_id in self.topics else topic
         for place, partition in later.partitions.items():
@@ -233,7 +236,10 @@ def summarize_commit(commit: ArchiveCommit) -> CommitSummary:
         for t, count in counts.items()
     }
     point_ms = commit.point.time_ms if commit.point else None
-    return CommitSummary(number, commit.previous, commit.digest, commit.time_ms, point_ms, topics, partitions)
+    tail = commit.point.tail if commit.point else None
+    tails = frozenset(chunk.place.topic_id for chunk in tail.chunks) if tail else frozenset()
+    hashes = commit.previous, commit.digest
+    return CommitSummary(number, *hashes, commit.time_ms, point_ms, topics, partitions, tails=tails)
 
 
 def encode_summary(summary: CommitSummary) -> Document:
@@ -250,6 +256,7 @@ def encode_summary(summary: CommitSummary) -> Document:
         "partitions": [(t, p, each.offset, each.epoch, each.cut) for t, p, each in partitions],
         "runs": [(t, p, *run) for t, p, each in partitions for run in each.runs],
         "gaps": encode_gaps((gap for _, _, each in partitions for gap in each.gaps), topics),
+        **({"tails": [topics[topic_id] for topic_id in sorted(summary.tails)]} if summary.tails else {}),
         "topics": list(topics),
     }
 
@@ -278,7 +285,8 @@ def decode_summary(document: Document, wanted: Container[str] | None = None, *, 
     latest_ms = require_type(int, document["latest_ms"])
     cut = [PartitionId(topics[t], p) for t, p, _, _, at in document["partitions"] if at >= 0 and t in topics]
     last = require_type(int, document["last"])
-    return CommitSummary(last, *hashes, latest_ms, point_ms, followed, partitions, runs, cut)
+    tails = frozenset(topics[t] for t in document.get("tails", ()) if t in topics)
+    return CommitSummary(last, *hashes, latest_ms, point_ms, followed, partitions, runs, cut, tails)
 
 
 def _decode_partitions(

@@ -36,6 +36,7 @@ from sluice.archive.packs import open_chunk
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.sealing import parsing
 from sluice.archive.summaries import CommitSummary, decode_summary, summarize_commit
+from sluice.archive.tails import include_readable_tail
 from sluice.concurrent_tasks import iterate_cooperatively, run_concurrently
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches
@@ -48,6 +49,7 @@ from sluice.plan.archive.commits import (
     KeyId,
     Pack,
     PartitionId,
+    RestorePoint,
     count_covered,
 )
 from sluice.plan.archive.offset_ranges import subtract_ranges
@@ -419,10 +421,18 @@ class _Verifier:
                 # For a lost commit, the catalog also tells how to give up all later ones. That is no repair.
                 raise (error.__cause__ if isinstance(error.__cause__, DamagedArchiveError) else error) from None
 
+    async def _check_tail(self, point: RestorePoint, found: ArchiveVerification) -> None:
+        """Check the tail of the newest point. No new copy could repair that of an older one."""
+        tail = (await include_readable_tail(self._repository, point)).tail
+        for chunk in tail.chunks if tail else ():
+            with found.noting(chunk.pack.name):
+                await self._repository.read_stored(chunk)
+
     async def _find_missing_offsets(self, found: ArchiveVerification) -> None:
         if (commit := await self._catalog.find_point()) is None or commit.point is None:
             return
         self._result.point_ms = commit.point.time_ms
+        await self._check_tail(commit.point, found)
         finding = ArchiveFinding(
             commit_name(commit.number),
             "Kafka had these offsets at the newest restore point, but they are missing from the archive; check that "

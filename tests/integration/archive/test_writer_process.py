@@ -173,6 +173,9 @@ def test_points_go_on_up_to_an_open_transaction_with_offsets_that_skip_no_output
     process(8)
     fill(kafka, source, 10, codec="none")
     writers.until(lambda archive: describe(archive) == (20, 2, 4, [written]), "a point beside the transaction")
+    point = writers.archive.points[-1]
+    assert point.tail.groups[group][read] == 8
+    assert [record[2] for record in asyncio.run(writers.archive.read_tail(point, written))] == [b"output"]
     slow.commit_transaction(PATIENCE)
     writers.until(lambda archive: describe(archive) == (20, 6, 8, []), "a whole point again")
     reader.close()

@@ -42,3 +42,18 @@ async def test_it_reads_the_handover_of_a_switchover(world):
     orders = find_topic_id(primary, "orders")
     expected = ("Promoted", {orders: {0: 11, 1: 0}}, {orders: {0: 17, 1: 2, 2: 0}})
     assert run_in_release(read_handover, copy_objects(world)) == expected
+
+
+@story
+async def test_it_ignores_a_tail_and_moves_the_groups_back(world):
+    world.bucket().versioned = False
+    await archive_kafka(world)
+    records = read_records(world.kafka)
+    unread = read_unconsumed(world.kafka, "billing")
+    world.kafka.produce("orders", 1, b"open", transaction=world.kafka.begin("flink", timeout_ms=900_000))
+    world.kafka.produce("orders", 1, b"behind")
+    world.kafka.commit("billing", {("orders", 0): 15})
+    await archive_kafka(world)
+    restored = restore_in_release(copy_objects(world), time.time())
+    assert (restored["records"], restored["unread"]["billing"]) == ({"orders": records}, unread)
+    assert "before an open transaction" in " ".join(restored["status"]["warnings"])

@@ -65,6 +65,7 @@ def describe_writer(archive: Archive, topics: Iterable[str] = ()) -> WorkerSet:
         ("Topic", "*", "Describe"),
         ("Group", writer_group(archive), "Read"),
         ("Group", "*", "Describe"),
+        ("TransactionalId", "*", "Describe"),
         ("Cluster", "kafka-cluster", "Describe"),
     )
     cluster = WorkerCluster(archive.spec.cluster_ref, names, commits=False, further_rights=rights)

@@ -10,6 +10,7 @@ from typing import Any
 from sluice.api.objects import Archive, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
+from sluice.archive.tails import include_readable_tail
 from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.disks import check_room
 from sluice.engine.restore.restore_point_coverage import find_entry_for_holes, read_coverage
@@ -87,6 +88,8 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom, plan_hash: str =
     repository = await context.archives.open(archive, list_allowed_objects(spec))
     catalog, archive_id = repository.catalog, repository.identity.archive_id
     chosen, newest = await _find_points(current, spec, archive, archive_id, catalog)
+    chosen = chosen._replace(point=await include_readable_tail(repository, chosen.point))
+    newest = newest._replace(point=await include_readable_tail(repository, newest.point))
     archived = {topic.topic_id for topic in newest.point.topics}
     present = await current.admin.describe_topics([topic.name for topic in newest.point.topics])
     if any(topic.id in archived for topic in present.values()):

@@ -11,7 +11,7 @@ from sluice.archive.points import assess_topic
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.restore.step import JOURNAL, RestorePass
 from sluice.engine.runtime.errors import WaitingError
-from sluice.plan.archive.commits import GapCause, TopicAtPoint
+from sluice.plan.archive.commits import GapCause, PartitionId, TopicAtPoint
 from sluice.plan.restore import missing_records_confirmation
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage, choose_topics, list_holes
 from sluice.plan.restore.progress import Positions
@@ -34,7 +34,8 @@ async def _read_topic(catalog: Catalog, topic: TopicAtPoint, commit: int) -> Top
     ranges = {
         n: (start, end) for n, (start, end) in enumerate(zip(topic.starts, topic.ends, strict=True)) if start < end
     }
-    if short := [n for n, (_, end) in ranges.items() if n not in extents or extents[n].end < end]:
+    before_tail, _ = await catalog.split_off_tail({PartitionId(topic.topic_id, n): ranges[n] for n in ranges}, commit)
+    if short := [n for (_, n), (_, end) in before_tail.items() if n not in extents or extents[n].end < end]:
         raise DamagedArchiveError(
             f"the archived records of {topic.name}-{short[0]} end before the restore point. Verify the archive, or"
             " choose another restore point"

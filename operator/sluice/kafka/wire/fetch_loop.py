@@ -57,6 +57,8 @@ async def fetch_partitions(
     size: int,
     wait_ms: int,
     layout: Layout | None = None,
+    *,
+    read_committed: bool = True,
 ) -> list[FetchedPartition]:
     """Fetch about ``size`` bytes. A broker that throttles answers without partitions, and the next call waits first.
 
@@ -71,7 +73,7 @@ async def fetch_partitions(
         )
     if connection.throttled:
         await asyncio.sleep(connection.throttled)
-    request = fetch_request(version, topics, size, wait_ms)
+    request = fetch_request(version, topics, size, wait_ms, read_committed=read_committed)
     body = await connection.send(FETCH, version, (request,), REQUEST_SECONDS, layout)
     connection.throttle(fetch_throttle(body))
     error, parts = fetch_response(body)

@@ -91,11 +91,16 @@ class BatchToSend(NamedTuple):
 
 
 def fetch_request(
-    version: int, topics: Sequence[tuple[uuid.UUID, Sequence[WantedPartition]]], max_bytes: int, max_wait_ms: int
+    version: int,
+    topics: Sequence[tuple[uuid.UUID, Sequence[WantedPartition]]],
+    max_bytes: int,
+    max_wait_ms: int,
+    *,
+    read_committed: bool = True,
 ) -> bytes:
-    """A Fetch request without a session, read_committed (so that the response names aborted transactions)."""
+    """A Fetch request without a session. Only with ``read_committed`` does the response list aborted transactions."""
     head = b"" if version >= 15 else _FETCH_REPLICA.pack(-1)
-    data = bytearray(head + _FETCH_HEAD.pack(max_wait_ms, 1, max_bytes, 1, 0, -1))
+    data = bytearray(head + _FETCH_HEAD.pack(max_wait_ms, 1, max_bytes, int(read_committed), 0, -1))
     data += _uvarint(len(topics) + 1)
     for topic_id, partitions in topics:
         data += topic_id.bytes

@@ -139,6 +139,19 @@ class TopicAtPoint:
 
 
 @dataclass(frozen=True)
+class PointTail:
+    """The committed records behind a restore point's open transactions, and the groups' commits at the point's time.
+
+    The ``chunks`` of a partition adjoin each other from its end in the point on. There are none if no committed record
+    lies behind an open transaction.
+    """
+
+    chunks: Sequence[Chunk]
+    groups: GroupOffsets
+    streams_metadata: GroupMetadata | None
+
+
+@dataclass(frozen=True)
 class RestorePoint:
     """The state of Kafka at ``time_ms``. It is committed only once the archive has all offsets below its topics' ends.
 
@@ -148,12 +161,13 @@ class RestorePoint:
         others: the number of Kafka's topics that aren't in the point, without those that `is_restorable` refuses.
         other_names: the names of some of them.
         held_back: the partitions that end before an open transaction, and the time up to which each has all records.
+        tail: with ``held_back``, what makes the point complete as of ``time_ms``. `tails.include_tail` applies it.
+        connect_offsets: the ids of the topics in which Kafka Connect stores its offsets. Their ends were read first.
         streams_metadata: the metadata that Kafka Streams committed with exactly the offsets in ``groups``.
         other_metadata: the groups that committed metadata in another format, which isn't stored.
         defaults: the brokers' values of those `DEFAULTED_SETTINGS` that a topic doesn't set itself.
 
     ``streams_metadata`` and ``defaults`` are None if a writer of release 0.4.0 or earlier didn't store them.
-        connect_offsets: the ids of the topics in which Kafka Connect stores its offsets. Their ends were read first.
     """
 
     time_ms: int
@@ -167,6 +181,7 @@ class RestorePoint:
     streams_metadata: GroupMetadata | None = None
     other_metadata: Sequence[str] = ()
     defaults: Mapping[str, str] | None = None
+    tail: PointTail | None = None
 
     @property
     def complete_ms(self) -> int:

@@ -89,9 +89,14 @@ def _assess_held_back(
     if not (overdue := list_overdue(point, late_after // _MILLISECOND, _in_ms(now))):
         return Reason.READY, ""
     told = {place: head.stuck[place] for place in overdue if place in head.stuck}
+    partitions = name_items("partition", name_partitions(point, overdue))
+    affected = (
+        f"restore points include {partitions} and the committed offsets of all groups"
+        if point.tail is None
+        else f"replays from the archive and standbys get the records of {partitions}"
+    )
     return Reason.PARTITIONS_STUCK, (
-        f"restore points include {name_items('partition', name_partitions(point, overdue))} and the committed offsets"
-        f" of all groups only up to {format_ms(point.complete_ms)}:"
+        f"{affected} only up to {format_ms(point.complete_ms)}:"
         f" {describe_stuck(told) if told else 'a transaction is open'}. If your transactions are meant to take this"
         " long, increase spec.lateAfter"
     )

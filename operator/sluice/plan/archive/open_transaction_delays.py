@@ -27,8 +27,8 @@ def name_partitions(point: RestorePoint, places: Iterable[PartitionId]) -> list[
 
 
 def summarize_held_back(point: RestorePoint) -> HeldBackPartitions | None:
-    """The held-back partitions for an Archive's status; None without any."""
-    if not (names := name_partitions(point, point.held_back)):
+    """The held-back partitions for an Archive's status; None without any, or if the point's tail completes them."""
+    if point.tail is not None or not (names := name_partitions(point, point.held_back)):
         return None
     facts = {"count": len(names), "partitions": names[:_MOST_NAMES], "since": format_ms(point.complete_ms)}
     return HeldBackPartitions.model_validate(facts)
@@ -43,6 +43,6 @@ def warn_of_held_back(point: RestorePoint) -> list[str]:
             f"{name_items('partition', names, 'end')} before an open transaction, and may be missing records from"
             f" {format_ms(point.complete_ms)} onward. All consumer groups are restored to their committed offsets of"
             " that time, so that no group skips a record whose output was lost. Consumers will process the records"
-            " since that time again"
+            " since that time again, so an application with state may count them twice"
         )
     ]

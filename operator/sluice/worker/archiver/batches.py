@@ -108,9 +108,14 @@ def _is_committed_data(batch: RecordBatch, aborting: set[int]) -> bool:
     """Whether a batch is kept. A marker that aborts takes its producer out of ``aborting``."""
     if not batch.attributes & (CONTROL | TRANSACTIONAL):
         return batch.records > 0
-    if batch.control and batch.records and control_type(batch) == _ABORT:
+    if is_abort_marker(batch):
         aborting.discard(batch.producer_id)
     return batch.records > 0 and not batch.control and batch.producer_id not in aborting
+
+
+def is_abort_marker(batch: RecordBatch) -> bool:
+    """Whether a batch aborts its producer's transaction."""
+    return batch.control and batch.records > 0 and control_type(batch) == _ABORT
 
 
 def _find_first_time(batch: RecordBatch) -> int:

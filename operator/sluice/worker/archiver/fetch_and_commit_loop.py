@@ -1,9 +1,10 @@
 """One session of the archive writer, which copies records from Kafka to the bucket.
 
-Three kinds of tasks run concurrently, and share a `WriterProgress`:
+Four kinds of tasks run concurrently, and share a `WriterProgress`:
 
 - One task *surveys* Kafka: it reads the partitions, their leaders and their offsets, and proposes a restore point.
 - One task for each broker fetches new records, and with lower priority the bases. It passes them to `PackUploads`.
+- One task copies the tail of a restore point that ends before open transactions.
 - `WriterSession.run` commits at a fixed interval, as soon as all records of the proposed point are fetched, and after
   a burst of records.
 
@@ -37,9 +38,10 @@ from sluice.plan.kafka_types import kafka_uuid
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.batches import CHUNK_BYTES, split_runs
 from sluice.worker.archiver.kafka_metadata_polling import Address, WriterAdmin
-from sluice.worker.archiver.next_commit_state import FollowedPartition, RepairProgress, WriterProgress
+from sluice.worker.archiver.next_commit_state import FollowedPartition, PendingPoint, RepairProgress, WriterProgress
 from sluice.worker.archiver.open_transaction_restore_points import PointHistory
 from sluice.worker.archiver.pack_upload_and_fencing import PackUploads, WriterChain
+from sluice.worker.archiver.tail_copy import HeldPartition, TailCopy
 from sluice.worker.kafka_source import is_only_compacted
 from sluice.worker.source import WantedBatches
 
@@ -63,6 +65,8 @@ _PAUSE_SHARE: Final = 0.1
 """The pause after a small Fetch, and before a survey that an error asks for, as a share of the commits' interval."""
 _PATIENCE_SHARE: Final = 0.5
 """The time for which a restore point waits for open transactions and new topics, as a share of that interval."""
+_TAIL_INTERVALS: Final = 2
+"""After so many of these intervals, a restore point is committed without its tail."""
 
 
 class WriterSession:
@@ -83,6 +87,8 @@ class WriterSession:
         self._assignment = assignment
         self._chain = chain
         self._packs = packs
+        self._tails = TailCopy(admin, settings, packs.make_separate())
+        self._without_tail: asyncio.Queue[PendingPoint] = asyncio.Queue()
         self._admin = admin
         self._settings = settings
         self._read_topics = read_topics
@@ -107,6 +113,7 @@ class WriterSession:
     async def run(self, committed: Callable[[], None]) -> None:
         """Work until `end`, and call ``committed`` after each commit. If Kafka fails, a last commit comes first."""
         self._start(asyncio.create_task(self._survey_regularly()))
+        self._start(asyncio.create_task(self._copy_tails()))
         try:
             due = time.monotonic() + self._assignment.commit_seconds
             while not self._ending:
@@ -123,6 +130,7 @@ class WriterSession:
         finally:
             await self._cancel_tasks()
             await self._packs.close()
+            await self._tails.close()
 
     def _start(self, task: asyncio.Task[None]) -> None:
         def note_end(_: object) -> None:
@@ -214,8 +222,33 @@ class WriterSession:
     def _commit_if_complete(self) -> None:
         if time.monotonic() >= self._patience_ends:
             self._progress.stop_waiting()
+            if (pending := self._progress.freeze_for_tail()) is not None:
+                self._without_tail.put_nowait(pending)
         if self._progress.is_point_complete():
             self._commit_due.set()
+
+    async def _copy_tails(self) -> None:
+        while True:
+            pending = await self._without_tail.get()
+            if pending is self._progress.pending and (held := self._describe_held(pending)) is not None:
+                pending.tail = await self._tails.copy(held, self._assignment.commit_seconds * _TAIL_INTERVALS)
+            pending.has_tried_tail = True
+            self._commit_if_complete()
+
+    def _describe_held(self, pending: PendingPoint) -> dict[PartitionId, HeldPartition] | None:
+        """The partitions that need a tail, or None if one of them has no encryption key."""
+        keys = self._progress.topics.keys
+        key_ids = choose_keys(keys, format_key_day(self._chain.clock.read_ms()))
+        held = {}
+        for place, start in pending.stable_ends.items():
+            if place.topic_id in pending.left_out:
+                continue
+            if place.topic_id not in key_ids or place not in self._progress.partitions:
+                return None
+            key_id = key_ids[place.topic_id]
+            name = self._progress.partitions[place].name
+            held[place] = HeldPartition(name, start, pending.partitions[place], key_id, keys[key_id])
+        return held
 
     async def _fetch_from(self, address: Address) -> None:
         """Follow the partitions that a broker leads, and copy their bases when there is time."""
@@ -265,13 +298,14 @@ class WriterSession:
             self._survey_due.set()
         partition.problem, partition.readable, partition.stood_at = problem, False, None
 
+    def _may_fetch(self, partition: FollowedPartition, *, base: bool) -> bool:
+        return self._progress.may_copy_base(partition) if base else not self._progress.is_frozen(partition)
+
     async def _fetch(self, connection: Connection, address: Address, *, base: bool) -> bool:
         """Fetch once, and return whether more is waiting. Partitions that were served longest ago come first."""
         await self._packs.await_room()
         progress = self._progress
-        partitions = [
-            partition for partition in self._list_readable(address) if not base or progress.may_copy_base(partition)
-        ]
+        partitions = [partition for partition in self._list_readable(address) if self._may_fetch(partition, base=base)]
         if not partitions:
             return False
         key_ids, keys, survey = self._keys[1], progress.topics.keys, progress.surveys
@@ -298,7 +332,7 @@ class WriterSession:
                 followed
             ):
                 continue
-            if base and not progress.may_copy_base(followed):
+            if not self._may_fetch(followed, base=base):
                 continue
             if part.error or part.diverging is not None:
                 await self._take_refusal(connection, followed, part, offset)

@@ -20,6 +20,7 @@ from sluice.plan.archive.commits import (
     RESTORE_POINTS,
     ArchiveCommit,
     ArchivePosition,
+    Chunk,
     Gap,
     GapCause,
     GroupMetadata,
@@ -32,7 +33,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.archiver.assignment import WriterTopics
 from sluice.worker.archiver.batches import BatchRun
 from sluice.worker.archiver.kafka_metadata_polling import SurveyedPartition, WriterSurvey
-from sluice.worker.archiver.open_transaction_restore_points import PointHistory
+from sluice.worker.archiver.open_transaction_restore_points import PointHistory, add_tail
 
 
 class RepairProgress(NamedTuple):
@@ -131,6 +132,8 @@ class PendingPoint:
         groups: the groups' offsets in all of Kafka's topics, and ``streams_metadata`` what was committed with them.
         stable_ends: of the partitions that end before an open transaction, below their high watermarks.
         left_out: the ids of new topics that aren't waited for.
+        frozen: the partitions whose tails are being copied, or have been. They stay at their ``stable_ends``.
+        tail: the chunks of these tails, if ``has_tried_tail`` and that has succeeded.
     """
 
     point: RestorePoint
@@ -141,6 +144,9 @@ class PendingPoint:
     streams_metadata: GroupMetadata
     stable_ends: dict[PartitionId, int] = field(default_factory=dict)
     left_out: set[str] = field(default_factory=set)
+    frozen: frozenset[PartitionId] = frozenset()
+    has_tried_tail: bool = False
+    tail: Sequence[Chunk] | None = None
 
     def leave_out(self, topic_id: str) -> None:
         """Go on without a new topic."""
@@ -273,6 +279,10 @@ class WriterProgress:
         """Whether records of a partition are still wanted."""
         return self.partitions.get(partition.place) is partition and partition.replaced_from is None
 
+    def is_frozen(self, partition: FollowedPartition) -> bool:
+        """Whether a partition has to stay where the pending point's tail begins."""
+        return self.pending is not None and partition.place in self.pending.frozen
+
     def may_copy_base(self, partition: FollowedPartition) -> bool:
         """Return whether the partition has an unfinished base that may be fetched now.
 
@@ -325,7 +335,16 @@ class WriterProgress:
         safe because Kafka only compacts below the last stable offset: no record before that end was replaced by one
         after it.
         """
-        if self.is_point_complete() or (pending := self.pending) is None:
+        if (pending := self.pending) is None or pending.frozen:
+            return
+        for place, end in list(pending.stable_ends.items()):
+            if place not in self.partitions:
+                self.pending = None
+                return
+            if self.partitions[place].position.offset != end and place.topic_id not in pending.left_out:
+                del pending.stable_ends[place]  # its transaction has ended in the meantime
+                pending.waiting.add(place)
+        if self._has_passed_point() or self.pending is None:
             return
         for place in list(pending.waiting):
             partition, at_point = self.partitions[place], pending.partitions[place]
@@ -337,7 +356,20 @@ class WriterProgress:
             elif self._points.may_leave_out(place.topic_id):
                 pending.leave_out(place.topic_id)
 
+    def freeze_for_tail(self) -> PendingPoint | None:
+        """Return the pending point once, as soon as only its tail is missing. Call `stop_waiting` just before."""
+        if not self._has_passed_point() or (pending := self.pending) is None or pending.frozen:
+            return None
+        pending.frozen = frozenset(pending.stable_ends)
+        return pending if pending.frozen else None
+
     def is_point_complete(self) -> bool:
+        """Whether the next commit gets the pending point."""
+        if not self._has_passed_point() or (pending := self.pending) is None:
+            return False
+        return not pending.stable_ends or pending.has_tried_tail
+
+    def _has_passed_point(self) -> bool:
         """Whether the copy has passed the pending point. A point that can't be right any more is dropped."""
         if (pending := self.pending) is None:
             return False
@@ -360,6 +392,8 @@ class WriterProgress:
             point = self._points.complete(
                 pending.point, pending.groups, pending.stable_ends, pending.left_out, pending.streams_metadata
             )
+            if point is not None and pending.tail is not None:
+                point = add_tail(point, pending.point, pending.tail)
             self.pending = None
         gaps, self._gaps = self._gaps, []
         stuck = {

@@ -1,20 +1,24 @@
 """Makes a restore point although some partitions haven't reached their high watermarks.
 
-Behind an open transaction there may be committed records, which a group already counts as done. Kafka doesn't tell
-which group wrote them. So all groups get their offsets of the last survey whose high watermarks the point includes.
+Behind an open transaction there may be committed records, which a group already counts as done. The point's tail
+has these records (see `tail_copy`). But a point may have no tail, and readers of release 0.4.0 ignore it. Kafka doesn't
+report which group wrote the records. So outside the tail, all groups get their offsets of the last survey whose high
+watermarks the point includes.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 from sluice.plan.archive.commits import (
     MOST_OTHER_NAMES,
+    Chunk,
     GroupMetadata,
     GroupOffsets,
     PartitionId,
+    PointTail,
     RestorePoint,
     TopicAtPoint,
 )
@@ -121,6 +125,17 @@ class PointHistory:
         if len(surveys := self._surveys) > _MOST_SURVEYS:
             inner = (at for at in range(1, len(surveys) - 1) if surveys[at] is not needed)
             del surveys[min(inner, key=lambda at: surveys[at + 1].time_ms - surveys[at - 1].time_ms)]
+
+
+def add_tail(cut: RestorePoint, surveyed: RestorePoint, chunks: Sequence[Chunk]) -> RestorePoint:
+    """The point that `PointHistory.complete` has ``cut``, with its tail."""
+    if not cut.held_back:
+        return cut
+    groups = {
+        group: {place: surveyed.groups[group][place] for place in offsets} for group, offsets in cut.groups.items()
+    }
+    metadata = select_point_metadata(groups, surveyed.groups, surveyed.streams_metadata)
+    return replace(cut, tail=PointTail([chunk for chunk in chunks if chunk.place in cut.held_back], groups, metadata))
 
 
 def _cut(topic: TopicAtPoint, stable_ends: Mapping[PartitionId, int]) -> TopicAtPoint:

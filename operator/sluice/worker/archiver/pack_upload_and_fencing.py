@@ -137,7 +137,8 @@ class WriterChain:
                 from a later day as proof that the key is out of use, and may be destroying it.
         """
         open_day = find_open_day(datetime.fromtimestamp(self.head.time_ms / 1000, UTC))
-        if late := [chunk.key.day for chunk in contents.chunks if chunk.key.day < open_day]:
+        tail = contents.point.tail.chunks if contents.point and contents.point.tail else ()
+        if late := [chunk.key.day for chunk in (*contents.chunks, *tail) if chunk.key.day < open_day]:
             raise DoubtError(
                 f"the encryption key for {min(late)} can no longer be used, so the archive writer reads the waiting"
                 " records again"
@@ -205,6 +206,10 @@ class PackUploads:
         self._size = 0
         self._uploads: list[asyncio.Task[list[Chunk]]] = []
         self._running: set[asyncio.Task[list[Chunk]]] = set()
+
+    def make_separate(self) -> PackUploads:
+        """Return an empty collection for the same archive, whose runs share no pack with those of this one."""
+        return PackUploads(self._store, self._archive_id, self._list_erased, self._clock)
 
     def add(self, place: PartitionId, run: BatchRun, key_id: KeyId, key: bytes, *, base: bool) -> None:
         """Add a run to the current pack. Afterwards the caller may reuse the memory of the run's parts."""

@@ -1,0 +1,42 @@
+"""Reads the tails of restore points, which `worker.archiver.tail_copy` explains.
+
+A tail isn't written again when its day is. So it can only be read until its encryption key is destroyed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator
+from contextlib import aclosing
+from dataclasses import replace
+
+from sluice.archive.repository import ArchiveRepository
+from sluice.archive.summaries import cover_commits
+from sluice.plan.archive.commits import Chunk, RestorePoint
+from sluice.plan.archive.tails import include_tail
+
+
+async def include_readable_tail(repository: ArchiveRepository, point: RestorePoint) -> RestorePoint:
+    """The point with its tail. If a key of the tail was replaced, the point as if it had never had a tail."""
+    keys = {chunk.key for chunk in point.tail.chunks} if point.tail else set()
+    replaced = {replacement.key for replacement in repository.catalog.amendments.replaced}
+    if keys and (keys & replaced or await repository.keyrings.find_present(keys) != keys):
+        return replace(point, tail=None)
+    return include_tail(point)
+
+
+async def list_tail_chunks(repository: ArchiveRepository, topic_id: str) -> AsyncGenerator[tuple[int, Chunk]]:
+    """Each chunk of a topic in the tails of unexpired commits that can still be decrypted, with its first commit."""
+    catalog = repository.catalog
+    keys = set(await repository.keyrings.list_keys([topic_id]))
+    keys -= {replacement.key for replacement in catalog.amendments.replaced}
+    first = catalog.amendments.expiry.first_commit_of(topic_id)
+    blocks = cover_commits(first, catalog.head.number if catalog.head else 0)
+    previous: set[tuple[str, int]] = set()
+    async with aclosing(catalog.tree.walk(blocks, {topic_id}, lambda summary: topic_id in summary.tails)) as commits:
+        async for commit in commits:
+            if commit.point is None or commit.point.tail is None:
+                continue
+            for chunk in commit.point.tail.chunks:
+                if chunk.key in keys and (chunk.pack.name, chunk.at) not in previous:
+                    yield commit.number, chunk
+            previous = {(chunk.pack.name, chunk.at) for chunk in commit.point.tail.chunks}
