@@ -32,6 +32,7 @@ from sluice.plan.restore.missing_records_confirmation import warn_of_missing_rec
 from sluice.plan.restore.progress import (
     Positions,
     has_other_producer,
+    list_group_metadata,
     list_restored_topics,
     move_replay_plan,
     translate_groups,
@@ -114,14 +115,21 @@ async def finish_restore(
     await run("restore revocations and holds", _restore_markers(current, record))
     await run("update the ledger", _update_ledger(current, plan, restored, positions))
     await run("look for deletion windows", _warn_of_windows(current, topics))
-    await run("set the groups' offsets", commit_restored_groups(current, translate_groups(plan, positions, existing)))
-    await run("apply the topics' settings", apply_final_settings(current, topics, existing))
+    groups = translate_groups(plan, positions, existing)
+    await run("set the groups' offsets", commit_restored_groups(current, groups, list_group_metadata(plan)))
+    await run("apply the topics' settings", apply_final_settings(current, plan, existing))
     return warnings
 
 
-async def commit_restored_groups(current: RestorePass, groups: Mapping[str, Mapping[TopicPartition, int]]) -> None:
-    """Commit these offsets. Raises `KafkaRefusedError` if a group has members."""
-    results = await call_each(list(groups), lambda group: current.admin.alter_group_offsets(group, groups[group]))
+async def commit_restored_groups(
+    current: RestorePass,
+    groups: Mapping[str, Mapping[TopicPartition, int]],
+    metadata: Mapping[str, Mapping[TopicPartition, str]],
+) -> None:
+    """Commit these offsets with their metadata. Raises `KafkaRefusedError` if a group has members."""
+    results = await call_each(
+        list(groups), lambda group: current.admin.alter_group_offsets(group, groups[group], metadata.get(group))
+    )
     for group, error in zip(groups, results, strict=True):
         if isinstance(error, KafkaRefusedError):
             message = f"if group {group} has members, stop them until the restore is complete ({error.message})"

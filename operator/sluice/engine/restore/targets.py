@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
 from sluice.api.reasons import Reason
+from sluice.api.topic import CLEANUP_POLICY
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.engine.topic.replication_factor import brokers_for_new_topics
 from sluice.journal import audit
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import SETTING_REFUSED, KafkaError
+from sluice.kafka.errors import SETTING_REFUSED, KafkaError, KafkaRefusedError
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.kafka_types import NewTopic, TopicDescription
 from sluice.plan.restore import targets
-from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
+from sluice.plan.restore.frozen_plan import RestorePlan
+from sluice.plan.restore.inherited_defaults import drop_lower_limits, inherit_defaults, warn_of_policy_after_holds
+from sluice.plan.restore.revocation_and_hold_acls import list_held_topics
 from sluice.plan.text import name_items
 
 _TRIAL_TOPIC: Final = f"{RECORD_TOPIC}-trial"
@@ -117,11 +121,24 @@ async def find_refused_settings(
     return refused
 
 
+async def read_own_defaults(admin: KafkaAdmin) -> dict[str, str]:
+    """This Kafka's defaults for topics. One that remains unknown counts as different, which is the safe side."""
+    config = (await admin.describe_topic_configs({RECORD_TOPIC: None})).get(RECORD_TOPIC, {})
+    defaults = {key: setting.value for key, setting in config.items() if not setting.overridden}
+    with suppress(KafkaRefusedError):  # that topic sets these two itself, and some services hide their brokers
+        defaults[CLEANUP_POLICY] = await admin.describe_broker_value("log.cleanup.policy")
+        defaults[targets.BATCH_LIMIT] = await admin.describe_broker_value("message.max.bytes")
+    return {key: value for key, value in defaults.items() if value is not None}
+
+
 async def apply_final_settings(
-    current: RestorePass, topics: Sequence[RestoredTopic], existing: Mapping[str, TopicDescription]
+    current: RestorePass, plan: RestorePlan, existing: Mapping[str, TopicDescription]
 ) -> list[str]:
     """Give topics the settings of the restore point. Returns warnings about what differs, and what expires now."""
     admin, replicas = current.admin, {name: found.replication_factor for name, found in existing.items()}
+    own = await read_own_defaults(admin)
+    old = drop_lower_limits(plan.defaults, own)
+    topics = [replace(t, config=inherit_defaults(t.config, old, own)) for t in plan.topics if t.name in existing]
     lifted = [*targets.NEEDED, *targets.HELPFUL, targets.LOCAL_RETENTION]
     present = await admin.describe_topic_configs({topic.name: lifted for topic in topics})
     refused: set[tuple[str, str]] = set()
@@ -144,4 +161,8 @@ async def apply_final_settings(
         effective[name] = {key: now.value for key, now in config.items() if now.value is not None}
         effective[name] |= {key: value for key, value in changed.items() if value is not None}
     now_ms = int(current.context.clock().timestamp() * 1000)
-    return [*targets.warn_of_settings(topics, replicas, refused), *targets.warn_of_expiry(topics, effective, now_ms)]
+    return [
+        *targets.warn_of_settings(topics, replicas, refused),
+        *targets.warn_of_expiry(topics, effective, now_ms),
+        *warn_of_policy_after_holds(list_held_topics(plan), old, own),
+    ]

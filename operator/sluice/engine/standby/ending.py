@@ -10,15 +10,19 @@ from sluice.archive.catalog import Catalog
 from sluice.engine.restore.finishing import audit_restore_end, finish_restore
 from sluice.engine.restore.planning import read_other_ids
 from sluice.engine.restore.step import RestorePass
+from sluice.engine.standby.overdue_records import warn_of_overdue_records
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.restore.application_steps import list_application_steps
-from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan
+from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
+from sluice.plan.restore.frozen_plan import WORKERS_GROUPS, NumberedPoint, RestorePlan
+from sluice.plan.restore.inherited_defaults import warn_of_unknown_defaults
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby import status as standby_status
+from sluice.plan.standby.groups import with_final_groups
 from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.progress import assess_progress
 from sluice.plan.standby.record import StandbyRecord
@@ -62,6 +66,10 @@ async def finish_promotion(
     warnings += warn_of_aborted_transactions(step.handover.primary, request.mode)
     applications = list_application_steps(applied.point, is_switchover=not is_failover)
     status = status.model_copy(update={"applications": applications})
+    warnings += warn_of_dropped_metadata(with_final_groups(applied.point, step.handover.final), WORKERS_GROUPS)
+    warnings += _warn_of_defaults(step, applied)
+    if is_failover:
+        warnings += await warn_of_overdue_records(current, record, positions)
     await catalog.refresh_amendments()  # an Erasure that comes after this finds the promotion in the agreement
     if erased := sorted(find_erased_topics(record, catalog.amendments.erased)):
         warnings.append(
@@ -94,6 +102,12 @@ async def abandon_standby(current: RestorePass, workers: StandbyWorkers, record:
     return await _audit(
         current, final, standby_status.report_standby_end(status, None, warnings, current.context.clock())
     )
+
+
+def _warn_of_defaults(step: StandbyPass, applied: NumberedPoint) -> list[str]:
+    own = step.record.topics
+    topics = [topic for topic in applied.point.topics if topic.name in own and not own[topic.name].is_journal]
+    return warn_of_unknown_defaults(topics, step.get_primary_defaults(applied), applied.compacted, is_standby=True)
 
 
 async def _add_other_ids(plan: RestorePlan, catalog: Catalog) -> RestorePlan:

@@ -10,15 +10,19 @@ from typing import Final
 from sluice.engine.restore.finishing import commit_restored_groups
 from sluice.engine.standby.step import StandbyPass
 from sluice.journal import audit
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.plan.archive.commits import RestorePoint
 from sluice.plan.kafka_types import SHARE, TopicPartition
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
 from sluice.plan.standby.groups import (
     PrimaryOffsets,
+    StandbyCommits,
     choose_primary_offsets,
-    list_final_groups,
     plan_standby_groups,
     translate_primary_groups,
+    translate_primary_metadata,
+    with_final_groups,
 )
 from sluice.plan.standby.handover import FinalState
 from sluice.plan.standby.topics import TRUNCATED, find_truncated_topics
@@ -43,7 +47,8 @@ async def follow_offsets(
     if the workers have stopped, because a full disk may be the cause.
     """
     admin, known = step.current.admin, step.known
-    archived = list_final_groups(final) if final else applied.groups if applied else {}
+    applied = applied and with_final_groups(applied, final)
+    archived = applied.groups if applied else {}
     offsets = choose_primary_offsets(step.record, step.positions, newest, archived, audit.TOPIC)
     translated = await _translate(step, offsets)
     places = [place for place in offsets.starts if place not in step.leaderless]
@@ -57,13 +62,20 @@ async def follow_offsets(
     if applied is None:
         return
     wanted = translate_primary_groups(offsets.groups, translated, firsts | raised)
-    listed = [group for group, kind in (await admin.list_groups()).items() if kind != SHARE]
-    present = await admin.list_group_offsets({group: None for group in listed if not group.startswith(WORKERS_GROUPS)})
-    changes = plan_standby_groups(wanted, present, offsets.starts, is_last=is_last)
+    commits = StandbyCommits(wanted, translate_primary_metadata(step.record, applied))
+    changes = plan_standby_groups(commits, await _read_commits(admin), offsets.starts, is_last=is_last)
     for group in changes.deletions:
         await admin.delete_group(group)
-    await commit_restored_groups(step.current, changes.commits)
+    await commit_restored_groups(step.current, changes.commits.offsets, changes.commits.metadata)
     known.groups, known.groups_time = len(wanted), format_ms(applied.complete_ms)
+
+
+async def _read_commits(admin: KafkaAdmin) -> StandbyCommits:
+    listed = await admin.list_groups()
+    wanted = [group for group, kind in listed.items() if kind != SHARE and not group.startswith(WORKERS_GROUPS)]
+    found = (await admin.each_group_position(dict.fromkeys(wanted))).all()
+    offsets = {group: get_offsets(committed) for group, committed in found.items()}
+    return StandbyCommits(offsets, {group: get_metadata(committed) for group, committed in found.items()})
 
 
 async def _trim_map(step: StandbyPass, offsets: PrimaryOffsets) -> None:

@@ -39,6 +39,7 @@ from sluice.journal import audit
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord
 from sluice.journal.standby_record import StandbyRecords
+from sluice.plan.archive.writer_full_copy_decisions import find_compacted_topics
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.restore.frozen_plan import NumberedPoint
 from sluice.plan.restore.missing_records_confirmation import ask_for_damage, list_allowed_objects
@@ -213,7 +214,7 @@ class Standbys:
             )
         if (commit := await catalog.find_point()) is None or commit.point is None:
             raise block_restore("the archive's last restore point has expired. Check the primary's Archive")
-        newest = NumberedPoint(commit.number, commit.point)
+        newest = NumberedPoint(commit.number, commit.point, find_compacted_topics(commit))
         listed = {**step.handover.standbys, current.kafka_id: f"{cluster.namespace}/{cluster.name}"}
         await step.agree(replace(step.handover, standbys=listed))
         await learn_broker_settings(step)

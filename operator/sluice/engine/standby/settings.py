@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from datetime import timedelta
 from typing import Final
 
-from sluice.api.topic import CLEANUP_POLICY
-from sluice.engine.restore.targets import find_lifted_settings, find_refused_settings, raise_first_error
+from sluice.engine.restore.targets import (
+    find_lifted_settings,
+    find_refused_settings,
+    raise_first_error,
+    read_own_defaults,
+)
 from sluice.engine.standby.step import StandbyPass
-from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaRefusedError
-from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.internal_topic_settings import IN_SYNC
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.restore.targets import BATCH_LIMIT, warn_of_settings
+from sluice.plan.restore.targets import warn_of_settings
 from sluice.plan.standby.topics import list_standby_settings
 
 _EVERY: Final = timedelta(minutes=5)
@@ -25,19 +25,9 @@ _EVERY: Final = timedelta(minutes=5)
 async def learn_broker_settings(step: StandbyPass) -> None:
     """Find out which defaults this Kafka cluster has, and which of its limits can be lifted."""
     if step.is_due("brokers", _EVERY):
-        step.known.defaults = await _read_defaults(step.current.admin)
+        step.known.defaults = await read_own_defaults(step.current.admin)
         step.known.lifted = await find_lifted_settings(step.current)
         step.note_done("brokers")
-
-
-async def _read_defaults(admin: KafkaAdmin) -> dict[str, str]:
-    """A default that remains unknown counts as different from the primary's, which is the safe side."""
-    config = (await admin.describe_topic_configs({RECORD_TOPIC: None})).get(RECORD_TOPIC, {})
-    defaults = {key: setting.value for key, setting in config.items() if not setting.overridden}
-    with suppress(KafkaRefusedError):  # that topic sets these two itself, and some services hide their brokers
-        defaults[CLEANUP_POLICY] = await admin.describe_broker_value("log.cleanup.policy")
-        defaults[BATCH_LIMIT] = await admin.describe_broker_value("message.max.bytes")
-    return {key: value for key, value in defaults.items() if value is not None}
 
 
 async def apply_standby_settings(step: StandbyPass, found: Mapping[str, TopicDescription]) -> None:

@@ -21,6 +21,7 @@ from sluice.journal.replay_positions import read_positions
 from sluice.journal.standby_record import StandbyRecords
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.archive.commits import TopicAtPoint
+from sluice.plan.archive.writer_full_copy_decisions import find_compacted_topics
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, choose_topics
 from sluice.plan.restore.missing_records_confirmation import list_allowed_objects
@@ -129,7 +130,7 @@ class StandbyPass:
         found = catalog.head if catalog.head and catalog.head.number <= commit else await catalog.read_commit(commit)
         if found.point is None and found.point_commit >= first:
             found = await catalog.read_commit(found.point_commit)
-        return NumberedPoint(found.number, found.point) if found.point else None
+        return NumberedPoint(found.number, found.point, find_compacted_topics(found)) if found.point else None
 
     def assess(self, at: NumberedPoint) -> StandbyProgress:
         """Compare the workers' positions with the topics of this restore point."""
@@ -154,8 +155,13 @@ class StandbyPass:
 
     def list_wanted(self, at: NumberedPoint) -> dict[str, TopicAtPoint]:
         """The topics that the standby needs for this restore point, by name."""
-        defaults = self.handover.primary.defaults if self.handover.primary else {}
-        return list_wanted_topics(choose_topics(at.point, at.point, JOURNAL), defaults, self.known.defaults)
+        topics = choose_topics(at.point, at.point, JOURNAL)
+        return list_wanted_topics(topics, self.get_primary_defaults(at), self.known.defaults, at.compacted)
+
+    def get_primary_defaults(self, at: NumberedPoint) -> Mapping[str, str]:
+        """The known defaults of the primary's brokers. Release 0.4.0 has them only in its operator's report."""
+        reported = self.handover.primary.defaults if self.handover.primary else {}
+        return {**reported, **(at.point.defaults or {})}
 
     def plan_at(self, at: NumberedPoint) -> RestorePlan:
         """The standby's topics as the plan of a restore of this restore point."""
@@ -167,6 +173,7 @@ class StandbyPass:
             newest_commit=at.commit,
             point_ms=at.point.time_ms,
             acls=sorted(at.point.acls),
+            defaults=self.get_primary_defaults(at),
         )
 
     def is_due(self, step: str, every: timedelta, inputs: object = None) -> bool:

@@ -117,7 +117,9 @@ class StandbyWorkers(RestoreWorkers):
             return f"{explain_worker_failure(state.failure[1])}. Sluice is restarting the workers"
         self._failed_at.pop(key, None)
         # The plan's time is 0, so a fill keeps all tombstones, and all records of a topic with a compaction lag.
-        compacted = choose_compaction_limits(step.record.plan, {}, ())
+        compacted = choose_compaction_limits(
+            step.record.plan, dict.fromkeys(step.record.topics, step.known.defaults), ()
+        )
         skipped = list_allowed_objects(current.restore_from)
         options = RestoreOptions(skipped, compacted, self._count_keys(workers.template))
         await self._access.keep(workers, step.archive, step.repository, options)

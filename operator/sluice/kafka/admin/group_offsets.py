@@ -26,6 +26,23 @@ class OffsetAndMetadata(NamedTuple):
     leader_epoch: int = -1
 
 
+def join_metadata(
+    offsets: Mapping[TopicPartition, int], metadata: Mapping[TopicPartition, str]
+) -> dict[TopicPartition, OffsetAndMetadata]:
+    """Each of the ``offsets`` with its ``metadata``, if it has any."""
+    return {place: OffsetAndMetadata(offset, metadata.get(place, "")) for place, offset in offsets.items()}
+
+
+def get_offsets(committed: Mapping[TopicPartition, OffsetAndMetadata]) -> dict[TopicPartition, int]:
+    """The offsets without their metadata."""
+    return {place: at.offset for place, at in committed.items()}
+
+
+def get_metadata(committed: Mapping[TopicPartition, OffsetAndMetadata]) -> dict[TopicPartition, str]:
+    """The metadata of those offsets that have any."""
+    return {place: at.metadata for place, at in committed.items() if at.metadata}
+
+
 def offset_fetch_request(
     wanted: Mapping[str, Sequence[TopicPartition] | None], *, require_stable: bool, batched: bool
 ) -> OffsetFetchRequest:

@@ -16,6 +16,7 @@ from kafka.protocol.consumer.metadata import ConsumerProtocolAssignment
 
 from sluice.kafka.admin.group_offsets import (
     OffsetAndMetadata,
+    join_metadata,
     offset_commit_request,
     offset_fetch_request,
     split_offsets,
@@ -202,13 +203,17 @@ class GroupAdmin(TopicAdmin):
 
         return await self._at_coordinators(list(groups), fetch)
 
-    async def alter_group_offsets(self, group: str, offsets: Mapping[TopicPartition, int]) -> None:
+    async def alter_group_offsets(
+        self, group: str, offsets: Mapping[TopicPartition, int], metadata: Mapping[TopicPartition, str] | None = None
+    ) -> None:
         """Commit offsets for a group that has no members, in their order; many are committed in parts.
+
+        Kafka replaces each offset's metadata too, so an offset without ``metadata`` has none afterwards.
 
         Raises:
             KafkaRefusedError: the group has members (code ``UNKNOWN_MEMBER_ID``), or we may not commit for it.
         """
-        for part in split_offsets({place: OffsetAndMetadata(offset) for place, offset in offsets.items()}):
+        for part in split_offsets(join_metadata(offsets, metadata or {})):
             await self._commit(group, part)
 
     async def delete_group(self, group: str) -> None:

@@ -18,6 +18,8 @@ from sluice.plan.archive.writer_full_copy_decisions import is_restorable
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
+from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
+from sluice.plan.restore.inherited_defaults import keep_possible_table, warn_of_unknown_defaults
 from sluice.plan.restore.sizes import ArchivedBytes, expect_sizes
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_ms, format_time, to_utc
@@ -128,6 +130,7 @@ class RestorePlan:
 
     ``groups`` has offsets by group, topic and partition. ``missing`` counts the offsets that the archive lacks,
     and ``holes`` has them; it is None in plans of release 0.3.0. ``has_tiered_storage`` is about the new Kafka.
+    ``streams_metadata`` is committed with ``groups``, and ``defaults`` are the known ones of the old brokers.
     """
 
     archive_id: str
@@ -143,6 +146,8 @@ class RestorePlan:
     warnings: Sequence[str]
     holes: Sequence[ArchiveHole] | None = None
     has_tiered_storage: bool = False
+    streams_metadata: Mapping[str, Mapping[str, Mapping[int, str]]] = field(default_factory=dict, kw_only=True)
+    defaults: Mapping[str, str] = field(default_factory=dict, kw_only=True)
 
     @cached_property
     def size(self) -> int:
@@ -232,13 +237,19 @@ def make_restore_plan(
     """
     latest = {topic.name: topic for topic in newest.point.topics}
     at_point = choose_topics(chosen.point, newest.point, journal)
+    # The newest point has the default policy for a topic that only the chosen one has under a hold.
+    defaults = {} if chosen.point.defaults is None else {**(newest.point.defaults or {}), **chosen.point.defaults}
     topics = [
         _add_sizes(
             RestoredTopic(
                 topic.name,
                 topic.topic_id,
                 topic.replicas,
-                _follow_holds(topic.config, latest.get(topic.name, topic).config),
+                keep_possible_table(
+                    _follow_holds(topic.config, latest.get(topic.name, topic).config),
+                    defaults,
+                    was_compacted=topic.topic_id in chosen.compacted,
+                ),
                 topic.starts,
                 topic.ends,
                 coverage[topic.topic_id].oldest_ms,
@@ -257,6 +268,9 @@ def make_restore_plan(
     holes = list_holes(at_point, coverage)
     warnings = _warn_of_coverage(topics, coverage, holes, chosen.point.time_ms)
     warnings += warn_of_held_back(chosen.point)
+    warnings += warn_of_dropped_metadata(chosen.point, WORKERS_GROUPS)
+    of_clients = [topic for topic in at_point if topic.name not in journal]
+    warnings += warn_of_unknown_defaults(of_clients, defaults, chosen.compacted, is_standby=False)
     if others := chosen.point.others:
         named = chosen.point.other_names
         rest = f" and {others - len(named):,} more" if others > len(named) else ""
@@ -290,6 +304,8 @@ def make_restore_plan(
         warnings,
         holes,
         held_back_ms=chosen.point.complete_ms if chosen.point.held_back else None,
+        streams_metadata=_name_metadata(chosen.point, topics),
+        defaults=defaults,
     )
     if crowded := sorted(str(at) for at, of in plan.list_group_offsets().items() if len(of) > MOST_BOOKMARKS):
         warnings.append(
@@ -347,6 +363,17 @@ def _choose_groups(
             else:
                 groups.setdefault(group, {}).setdefault(place.topic, {})[place.partition] = offset
     return groups, sorted(strays)
+
+
+def _name_metadata(point: RestorePoint, topics: Sequence[RestoredTopic]) -> dict[str, dict[str, dict[int, str]]]:
+    """The metadata of Kafka Streams by group, topic name and partition."""
+    names = {topic.source_id: topic.name for topic in topics}
+    metadata: dict[str, dict[str, dict[int, str]]] = {}
+    for group, texts in (point.streams_metadata or {}).items():
+        for (topic_id, number), text in texts.items():
+            if topic_id in names:
+                metadata.setdefault(group, {}).setdefault(names[topic_id], {})[number] = text
+    return metadata
 
 
 def _warn_of_coverage(

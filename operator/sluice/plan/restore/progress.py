@@ -69,6 +69,16 @@ def translate_groups(
     return {group: offsets for group, offsets in groups.items() if offsets}
 
 
+def list_group_metadata(plan: RestorePlan) -> dict[str, dict[TopicPartition, str]]:
+    """The metadata that each group gets with its offsets."""
+    return {
+        group: {
+            TopicPartition(topic, number): text for topic, texts in by_topic.items() for number, text in texts.items()
+        }
+        for group, by_topic in plan.streams_metadata.items()
+    }
+
+
 def list_restored_topics(plan: RestorePlan, topic_ids: Mapping[str, str], status: RestoreStatus) -> RestoredTopics:
     """The topics of a restore's plan that have got the ``topic_ids``, which are by name."""
     restored = [topic for topic in plan.topics if topic.name in topic_ids]

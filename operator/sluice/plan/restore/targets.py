@@ -9,13 +9,13 @@ from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
 from sluice.plan.internal_topic_settings import IN_SYNC
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
+from sluice.plan.restore.inherited_defaults import KEEP_ALL
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.topic.record_lifetime import REMOTE_STORAGE
 
 _LARGEST: Final = str(2**63 - 1)
 BATCH_LIMIT: Final = "max.message.bytes"
-_KEEP_ALL: Final = {CLEANUP_POLICY: "delete", RETENTION_MS: "-1", RETENTION_BYTES: "-1"}
-NEEDED: Final = {**_KEEP_ALL, "message.timestamp.type": "CreateTime"}
+NEEDED: Final = {**KEEP_ALL, "message.timestamp.type": "CreateTime"}
 """Without these, Kafka would delete or change records without a word."""
 HELPFUL: Final = {
     "message.timestamp.before.max.ms": _LARGEST,
@@ -80,7 +80,7 @@ def plan_final_changes(
         lifted[LOCAL_RETENTION] = None
     staying = {key for key, value in final.items() if (key, value) in refused}
     if CLEANUP_POLICY in staying:
-        staying |= _KEEP_ALL.keys()
+        staying |= KEEP_ALL.keys()
     return {key: value for key, value in {**lifted, **final}.items() if key not in staying}
 
 
@@ -111,7 +111,7 @@ def warn_of_settings(
     for key in sorted({key for key, _ in refused}):
         names = [topic.name for topic in topics if (key, topic.config.get(key)) in refused]
         values = join_some(sorted(repr(value) for its_key, value in refused if its_key == key))
-        keeps = ", so Sluice doesn't lower any retention limit" if key in _KEEP_ALL else ""
+        keeps = ", so Sluice doesn't lower any retention limit" if key in KEEP_ALL else ""
         warnings.append(f"this Kafka cluster rejects {key} {values} for {name_items('topic', names)}{keeps}")
     return warnings
 

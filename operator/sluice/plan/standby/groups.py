@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import NamedTuple
+from dataclasses import replace
+from typing import NamedTuple, TypeVar
 
 from sluice.plan.archive.commits import PartitionId, RestorePoint
 from sluice.plan.kafka_types import TopicPartition
@@ -14,6 +15,8 @@ from sluice.plan.standby.record import StandbyRecord
 
 ArchivedGroups = Mapping[str, Mapping[PartitionId, int]]
 OffsetsByGroup = Mapping[str, Mapping[TopicPartition, int]]
+MetadataByGroup = Mapping[str, Mapping[TopicPartition, str]]
+T = TypeVar("T")
 
 
 class PrimaryOffsets(NamedTuple):
@@ -35,11 +38,23 @@ class PrimaryOffsets(NamedTuple):
         return offsets
 
 
+class StandbyCommits(NamedTuple):
+    """Groups' offsets on the standby, and the metadata of those that have any."""
+
+    offsets: OffsetsByGroup
+    metadata: MetadataByGroup
+
+    def list_pairs(self, group: str) -> dict[TopicPartition, tuple[int, str]]:
+        """Each offset of one group with its metadata."""
+        texts = self.metadata.get(group, {})
+        return {place: (offset, texts.get(place, "")) for place, offset in self.offsets.get(group, {}).items()}
+
+
 class StandbyGroupChanges(NamedTuple):
     """The groups to delete first, and the offsets to commit afterwards."""
 
     deletions: list[str]
-    commits: OffsetsByGroup
+    commits: StandbyCommits
 
 
 def choose_primary_offsets(
@@ -66,11 +81,30 @@ def choose_primary_offsets(
     return PrimaryOffsets(starts, {group: offsets for group, offsets in groups.items() if offsets}, untrimmed)
 
 
-def list_final_groups(final: FinalState) -> ArchivedGroups:
-    """The groups of a closed primary, in the form that a restore point has."""
+def with_final_groups(point: RestorePoint, final: FinalState | None) -> RestorePoint:
+    """The restore point with the groups of a closed primary, if there is one."""
+    if final is None:
+        return point
+    metadata = None if final.streams_metadata is None else _identify_partitions(final.streams_metadata)
+    groups = _identify_partitions(final.groups)
+    return replace(point, groups=groups, streams_metadata=metadata, other_metadata=final.other_metadata)
+
+
+def _identify_partitions(groups: Mapping[str, Mapping[str, Mapping[int, T]]]) -> dict[str, dict[PartitionId, T]]:
     return {
         group: {PartitionId(topic_id, number): at for topic_id, of in topics.items() for number, at in of.items()}
-        for group, topics in final.groups.items()
+        for group, topics in groups.items()
+    }
+
+
+def translate_primary_metadata(record: StandbyRecord, point: RestorePoint) -> MetadataByGroup:
+    """The metadata of Kafka Streams in the standby's partitions. It contains only times, so it remains as it is."""
+    names = {topic.source_id: name for name, topic in record.topics.items()}
+    return {
+        group: {
+            TopicPartition(names[at.topic_id], at.partition): text for at, text in of.items() if at.topic_id in names
+        }
+        for group, of in (point.streams_metadata or {}).items()
     }
 
 
@@ -89,20 +123,24 @@ def translate_primary_groups(
 
 
 def plan_standby_groups(
-    wanted: OffsetsByGroup, present: OffsetsByGroup, followed: Collection[TopicPartition], *, is_last: bool
+    wanted: StandbyCommits, present: StandbyCommits, followed: Collection[TopicPartition], *, is_last: bool
 ) -> StandbyGroupChanges:
     """The changes that give the groups the ``wanted`` offsets in the ``followed`` partitions, and no others there.
 
     The last time, unchanged offsets are committed too, so that they don't expire just after the promotion.
     """
-    deletions, commits = [], {}
-    for group in sorted(wanted.keys() | present.keys()):
-        offsets, before = dict(wanted.get(group, {})), present.get(group, {})
-        if any(place in followed and place not in offsets for place in before):
+    deletions = []
+    commits = {}
+    metadata = {}
+    for group in sorted(wanted.offsets.keys() | present.offsets.keys()):
+        after = wanted.list_pairs(group)
+        before = present.list_pairs(group)
+        if any(place in followed and place not in after for place in before):
             deletions.append(group)
-            offsets |= {place: offset for place, offset in before.items() if place not in followed}
+            after |= {place: pair for place, pair in before.items() if place not in followed}
         elif not is_last:
-            offsets = {place: offset for place, offset in offsets.items() if before.get(place) != offset}
-        if offsets:
-            commits[group] = offsets
-    return StandbyGroupChanges(deletions, commits)
+            after = {place: pair for place, pair in after.items() if before.get(place) != pair}
+        if after:
+            commits[group] = {place: offset for place, (offset, _) in after.items()}
+            metadata[group] = {place: text for place, (_, text) in after.items() if text}
+    return StandbyGroupChanges(deletions, StandbyCommits(commits, metadata))

@@ -88,10 +88,15 @@ class PromotionRequest:
 
 @dataclass(frozen=True)
 class FinalState:
-    """A closed primary. The restore point in ``commit`` has all its records, and ``groups`` their stable offsets."""
+    """A closed primary. The restore point in ``commit`` has all its records, and ``groups`` their stable offsets.
+
+    ``streams_metadata`` and ``other_metadata`` belong to these offsets, and are as in a `RestorePoint`.
+    """
 
     commit: int
     groups: Mapping[str, OffsetsByTopic]
+    streams_metadata: Mapping[str, Mapping[str, Mapping[int, str]]] | None = None
+    other_metadata: tuple[str, ...] = ()
 
 
 class StrandedOffsets(NamedTuple):

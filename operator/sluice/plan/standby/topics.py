@@ -16,6 +16,7 @@ from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, TopicAtPoint
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.restore import targets
+from sluice.plan.restore.inherited_defaults import assume_missing_defaults, inherit_defaults, keep_possible_table
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.record import PartitionFill, StandbyRecord, StandbyTopic
 
@@ -41,15 +42,21 @@ ENLARGES_MAP: Final = TopicRemoval("it prevents trimming the offset map, which h
 
 
 def list_wanted_topics(
-    topics: Sequence[TopicAtPoint], primary_defaults: Mapping[str, str], own_defaults: Mapping[str, str]
+    topics: Sequence[TopicAtPoint],
+    primary_defaults: Mapping[str, str],
+    own_defaults: Mapping[str, str],
+    compacted: Collection[str],
 ) -> dict[str, TopicAtPoint]:
     """The ``topics`` of a restore point by name, with the primary's defaults wherever the standby has other ones.
 
-    Otherwise, a standby whose brokers keep records for a week would delete most of a primary that keeps them for a
-    year, as soon as it is promoted.
+    ``compacted`` has the ids of the topics that the archive writer has ever seen compacted.
     """
-    differing = {key: value for key, value in primary_defaults.items() if own_defaults.get(key) != value}
-    return {topic.name: replace(topic, config={**differing, **topic.config}) for topic in topics}
+    wanted = {}
+    for topic in topics:
+        config = keep_possible_table(topic.config, primary_defaults, was_compacted=topic.topic_id in compacted)
+        config = inherit_defaults(config, assume_missing_defaults(config, primary_defaults), own_defaults)
+        wanted[topic.name] = replace(topic, config=config)
+    return wanted
 
 
 def list_standby_settings(topic: StandbyTopic, lifted: Mapping[str, str], replicas: int) -> dict[str, str]:

@@ -93,7 +93,9 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
             except KafkaError as error:
                 survey.problems[RESTORE_POINTS] = f"no restore point can be created: {error.message}"
         topics, harmless = await self._find_topics(given.names, survey)
-        configs = await self.each_topic_config(dict.fromkeys(topics))
+        # Brokers' defaults may differ, and must not alternate in the points. All brokers have just listed their groups.
+        node = (await self.broker_ids())[0] if with_point and not survey.problems.get(RESTORE_POINTS) else None
+        configs = await self.each_topic_config(dict.fromkeys(topics), node=node)
         places = {TopicPartition(t.name, p.id): p for t in topics.values() for p in t.partitions}
         starts = await self.each_earliest_offset(list(places), topics)
         ends = await self.each_offset(dict.fromkeys(places, LATEST), topics=topics)

@@ -13,6 +13,8 @@ from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.handover.acceptance import list_unfinished_work
 from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.standby.handover import HandoverStage, LossReport
+from tests.simulation.kafka.groups import Commit
+from tests.support.commit_metadata import commit_of_streams
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.handover.primaries import (
     ARCHIVE,
@@ -76,6 +78,20 @@ async def test_writes_stop_first_and_consumers_can_still_commit(world):
         await world.settle(CLUSTER)
         assert world.condition(CLUSTER) == world.condition(ARCHIVE) == ("False", "SwitchingOver")
         assert world.facts[-1] == "SwitchoverAccepted"
+
+
+@story
+async def test_the_final_state_follows_a_change_of_streams_metadata_and_has_only_the_names_of_other_groups(world):
+    world.kafka.commit("parallel", {("orders", 0): Commit(7, "done: 9")})
+    async with followed_primary(world):
+        for time_ms in (5000, 6000):
+            commit = commit_of_streams(7, time_ms)
+            world.kafka.commit("counter", {("orders", 0): commit})
+            await (close(world) if time_ms == 5000 else run_for(world, 20))
+            final = (await read_handover(world)).final
+            (topic_id,) = final.groups["counter"]
+            assert final.streams_metadata == {"counter": {topic_id: {0: commit.metadata}}}
+            assert final.other_metadata == ("parallel",)
 
 
 @story

@@ -9,6 +9,7 @@ from pathlib import PurePosixPath
 from types import SimpleNamespace
 from unittest.mock import Mock, patch
 
+from sluice.archive import documents
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
@@ -90,6 +91,17 @@ async def archive_kafka(world, without=()):
     commit = await take_point(world.bucket().open, ADDRESS, world.kafka.cluster_id, names, world.folder)
     await pass_time(world, 5)
     return f"{datetime.fromtimestamp(commit.point.time_ms // 1000, UTC):%Y-%m-%dT%H:%M:%SZ}"
+
+
+def write_old_points():
+    """A context in which restore points are stored as by release 0.4.0, without metadata and defaults."""
+    encode = documents._encode_point
+
+    def encode_without(*arguments):
+        added = ("streams_metadata", "other_metadata", "defaults")
+        return {name: value for name, value in encode(*arguments).items() if name not in added}
+
+    return patch.object(documents, "_encode_point", encode_without)
 
 
 async def restart_operator(world):

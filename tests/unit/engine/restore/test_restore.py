@@ -285,9 +285,10 @@ async def test_old_records_pass_a_kafka_with_strict_defaults_and_fewer_brokers(w
     assert (await advance(world))["phase"] == "Completed"
     for topic in ("orders", "history", "state"):
         assert read_records(world.kafka, topic) == read_records(lost, topic)
-    assert world.kafka.topics["orders"].config == {"retention.ms": "864000000", "min.insync.replicas": "1"}
-    assert world.kafka.topics["history"].config == {"retention.ms": "-1"}
-    assert world.kafka.topics["state"].config == lost.topics["state"].config
+    as_before = {"cleanup.policy": "delete", "message.timestamp.type": "CreateTime", "retention.ms": "604800000"}
+    assert world.kafka.topics["orders"].config == as_before | {"retention.ms": "864000000", "min.insync.replicas": "1"}
+    assert world.kafka.topics["history"].config == as_before | {"retention.ms": "-1"}
+    assert world.kafka.topics["state"].config == as_before | lost.topics["state"].config
     assert "topics history, orders, state have fewer replicas" in list_warnings(world)
     assert "throttled replicas aren't restored for topic history" in list_warnings(world)
     assert "topic orders has records that are older than retention.ms" in list_warnings(world)

@@ -2,6 +2,9 @@
 
 from dataclasses import replace
 
+from sluice.engine.archive.handover.observation import read_stable_groups
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.standby.handover import FinalState, HandoverStage, PrimaryReport
 from tests.simulation.kafka.topics import print_id
 from tests.support.restore_points import take_point
@@ -66,14 +69,19 @@ async def change_handover(world, **fields):
     await (await open_bucket(world)).handovers.write(1, replace(await read_handover(world), **fields))
 
 
-async def close_primary(world):
-    """Respond to a request as the primary's operator does."""
+async def close_primary(world, last_commits=None, *, with_metadata=True):
+    """Respond to a request as the primary's operator does. ``last_commits`` are made after the last restore point."""
     assert (await read_handover(world)).stage is HandoverStage.REQUESTED, read_restore(world)
-    commit, groups = await archive_primary(world), {}
-    for name, group in world.primary.groups.items():
-        for (topic, number), offset in group.offsets.items():
-            groups.setdefault(name, {}).setdefault(find_topic_id(world.primary, topic), {})[number] = offset
-    await change_handover(world, stage=HandoverStage.CLOSED, final=FinalState(commit.number, groups))
+    commit = await archive_primary(world)
+    for group, offsets in (last_commits or {}).items():
+        world.primary.commit(group, offsets)
+    admin = KafkaAdmin(ConnectionSettings((PRIMARY,)))
+    try:
+        state, _ = await read_stable_groups(admin, await admin.describe_topics())
+    finally:
+        await admin.close()
+    final = replace(state, commit=commit.number) if with_metadata else FinalState(commit.number, state.groups)
+    await change_handover(world, stage=HandoverStage.CLOSED, final=final)
 
 
 def read_standby(world):

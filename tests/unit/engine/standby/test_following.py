@@ -13,7 +13,6 @@ from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.archive.amendments import ErasedKey, NewTimeline
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.restore.targets import NEEDED
-from sluice.plan.standby.handover import PrimaryReport
 from sluice.plan.standby.record import PartitionFill, StandbyRecord, StandbyTopic
 from sluice.plan.standby.topics import list_standby_settings
 from sluice.worker.assignment import Assignment, KafkaAccess
@@ -32,7 +31,6 @@ from tests.unit.engine.restore.restores import (
 from tests.unit.engine.standby.standbys import (
     FOLLOW,
     archive_primary,
-    change_handover,
     change_restore_from,
     check_copy,
     create_standby,
@@ -240,9 +238,9 @@ async def test_failed_workers_are_started_again(world):
 
 @story
 async def test_topics_keep_the_retention_that_the_primarys_brokers_gave_them(world):
+    world.kafka.static_config["log.retention.ms"] = "-1"
     world.kafka.create_topic("clicks", 1)
     await start_standby(world)
-    await change_handover(world, primary=PrimaryReport(defaults={"retention.ms": "-1", "cleanup.policy": "delete"}))
     promote(world, "Failover")
     await advance(world)
     assert world.kafka.topics["clicks"].config == {"retention.ms": "-1"}

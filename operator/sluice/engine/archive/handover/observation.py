@@ -11,8 +11,10 @@ from sluice.engine.archive.writer import OWN_TOPICS
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.archive.writer_full_copy_decisions import is_restorable
+from sluice.plan.commit_metadata import is_streams_metadata
 from sluice.plan.handover.closing import TopicLog
 from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
+from sluice.plan.standby.handover import FinalState
 from sluice.plan.text import describe_partitions
 
 Topics = Mapping[str, TopicDescription]
@@ -46,19 +48,29 @@ async def read_logs(admin: KafkaAdmin, topics: Topics) -> tuple[dict[str, TopicL
     return logs, sorted(place for place in places if stable[place] < ends[place])
 
 
-async def read_stable_groups(
-    admin: KafkaAdmin, topics: Topics
-) -> tuple[dict[str, dict[str, dict[int, int]]], list[str]]:
-    """Return the groups' offsets in these topics by topic id, and the groups that have offsets in a transaction."""
+async def read_stable_groups(admin: KafkaAdmin, topics: Topics) -> tuple[FinalState, list[str]]:
+    """Return the groups' commits in these topics, and the groups that have offsets in a transaction.
+
+    The caller has to set the ``commit`` of the result.
+    """
     listed = await admin.list_all_groups()
     wanted = [group for group, kind in listed.items() if kind != SHARE and not group.startswith(WRITER_GROUPS)]
-    answers = await admin.each_group_offsets(dict.fromkeys(wanted), require_stable=True)
+    answers = await admin.each_group_position(dict.fromkeys(wanted), require_stable=True)
     for error in answers.errors.values():
         if error.code != _PENDING:
             raise error
     groups: dict[str, dict[str, dict[int, int]]] = {}
-    for group, offsets in answers.found.items():
-        for (name, number), offset in offsets.items():
-            if name in topics:
-                groups.setdefault(group, {}).setdefault(topics[name].id, {})[number] = offset
-    return groups, sorted(answers.errors)
+    streams_metadata: dict[str, dict[str, dict[int, str]]] = {}
+    other_metadata = set()
+    for group, committed in answers.found.items():
+        for (name, number), at in committed.items():
+            if name not in topics:
+                continue
+            groups.setdefault(group, {}).setdefault(topics[name].id, {})[number] = at.offset
+            if not at.metadata:
+                continue
+            if is_streams_metadata(at.metadata):
+                streams_metadata.setdefault(group, {}).setdefault(topics[name].id, {})[number] = at.metadata
+            else:
+                other_metadata.add(group)
+    return FinalState(0, groups, streams_metadata, tuple(sorted(other_metadata))), sorted(answers.errors)

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Final
 
 from sluice.api.objects import key_of
 from sluice.api.reasons import Reason
-from sluice.api.topic import RETENTION_KEYS
 from sluice.engine.archive.handover.observation import Topics, read_logs, select_client_topics
 from sluice.engine.archive.status import assess_archive_writer
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.topic_policies import approvals_for, find_sibling_clusters
 from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
+from sluice.plan.archive.topic_defaults import DEFAULTED_SETTINGS, find_topic_defaults
 from sluice.plan.external_kafka_capabilities import explain_ignored_acls
 from sluice.plan.handover.acceptance import SWITCHING, list_unfinished_work
 from sluice.plan.handover.closing import DENY_WRITE
@@ -24,15 +23,6 @@ from sluice.plan.standby.handover import Handover, PrimaryReport
 from sluice.plan.standby.map_size import is_recently_verified
 from sluice.plan.text import name_items
 from sluice.plan.user.acl_lockout import SETTING
-
-_DEFAULTS: Final = (
-    *sorted(RETENTION_KEYS),
-    "delete.retention.ms",
-    "min.compaction.lag.ms",
-    "max.compaction.lag.ms",
-    "message.timestamp.type",
-    "max.message.bytes",
-)
 
 
 async def build_primary_report(scan: ArchiveScan, handover: Handover, topics: Topics) -> PrimaryReport:
@@ -93,13 +83,13 @@ async def explain_unclosable(scan: ArchiveScan) -> str:
 
 
 async def _read_defaults(scan: ArchiveScan) -> Mapping[str, str]:
-    """Topics show the defaults too, and unlike brokers they are visible to Sluice on a hosted Kafka service."""
+    """Restore points have the defaults too, but a standby of release 0.4.0 reads them only here."""
     defaults: dict[str, str] = {}
     for names in chunks(sorted(scan.selection.names.values())):
         node = (await scan.admin.broker_ids())[0]  # always the same one, in case the brokers' defaults differ
-        for config in (await scan.admin.each_topic_config(dict.fromkeys(names, _DEFAULTS), node=node)).found.values():
-            defaults |= {key: its.value for key, its in config.items() if not its.overridden and its.value is not None}
-        if len(defaults) == len(_DEFAULTS):
+        configs = await scan.admin.each_topic_config(dict.fromkeys(names, DEFAULTED_SETTINGS), node=node)
+        defaults |= find_topic_defaults(configs.found.values())
+        if len(defaults) == len(DEFAULTED_SETTINGS):
             break
     return defaults
 

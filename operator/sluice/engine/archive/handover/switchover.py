@@ -19,7 +19,7 @@ from sluice.plan.handover import closing
 from sluice.plan.handover.acceptance import SWITCHING, explain_refused_switchover, explain_stale_request
 from sluice.plan.handover.closing import DENY_READ, DENY_WRITE, Standstill
 from sluice.plan.hold.deny_acls import EVERYBODY
-from sluice.plan.standby.handover import FinalState, HandoverStage, PromotionRequest
+from sluice.plan.standby.handover import HandoverStage, PromotionRequest
 from sluice.plan.text import name_items
 
 
@@ -96,7 +96,7 @@ async def close_primary(agreement: PrimaryAgreement, request: PromotionRequest, 
     compared = of_clients | {name: topics[name] for name in journal & topics.keys()}
     # An offset commit that was authorized in time may still be waiting for a follower, or for its transaction.
     logs, unstable = await read_logs(admin, {n: t for n, t in topics.items() if n in compared or n == OFFSETS_TOPIC})
-    groups, pending = await read_stable_groups(admin, of_clients)
+    state, pending = await read_stable_groups(admin, of_clients)
     commit = await scan.repository.catalog.read_commit(final.commit) if final else scan.point
     ignored = {OFFSETS_TOPIC, *scan.selection.own} - journal
     is_archived = (
@@ -107,8 +107,10 @@ async def close_primary(agreement: PrimaryAgreement, request: PromotionRequest, 
     )
     now = scan.context.clock()
     watch.logs = closing.observe_standstill(watch.logs, {name: logs[name].ends for name in of_clients}, now)
-    watch.groups = closing.observe_standstill(watch.groups, groups, now)
-    if final is not None and is_archived and not pending and final.groups == groups:
+    metadata = state.streams_metadata or {}
+    commits = {group: (offsets, metadata.get(group)) for group, offsets in state.groups.items()}
+    watch.groups = closing.observe_standstill(watch.groups, commits, now)
+    if final is not None and is_archived and not pending and final == replace(state, commit=final.commit):
         return
 
     seen = closing.ClosingObservation(watch.logs, watch.groups, unstable, pending, is_archived, denies_reads)
@@ -118,7 +120,7 @@ async def close_primary(agreement: PrimaryAgreement, request: PromotionRequest, 
         report, were_unfinished = await abort_transactions(agreement, replace(report, waits_for=waits_for))
         if were_unfinished:  # one of them may have committed offsets at the last moment
             waits_for = waits_for or "aborting open transactions"
-    final = None if waits_for or commit is None else FinalState(commit.number, groups)
+    final = None if waits_for or commit is None else replace(state, commit=commit.number)
     stage = HandoverStage.CLOSED if final else HandoverStage.CLOSING
     await agreement.write(
         replace(agreement.handover, stage=stage, final=final, primary=replace(report, waits_for=waits_for))

@@ -1,0 +1,41 @@
+"""Looks for records that Kafka deletes as soon as a failover gives the topics their retention."""
+
+from __future__ import annotations
+
+from sluice.engine.restore.step import RestorePass
+from sluice.engine.restore.targets import read_own_defaults
+from sluice.plan.kafka_types import SHARE
+from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
+from sluice.plan.restore.progress import Positions
+from sluice.plan.standby.overdue_records import describe_overdue_topics, find_overdue_topics, list_retention_cutoffs
+from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.text import describe_partitions, name_items
+
+
+async def warn_of_overdue_records(current: RestorePass, record: StandbyRecord, positions: Positions) -> list[str]:
+    """Return the warnings. A partition or a group that can't be read doesn't prevent the failover."""
+    admin = current.admin
+    now_ms = int(current.context.clock().timestamp() * 1000)
+    cutoffs = list_retention_cutoffs(record.topics.values(), await read_own_defaults(admin), now_ms)
+    if not cutoffs:
+        return []
+    times = await admin.each_offset(cutoffs)
+    kept_from = {place: found.offset for place, found in times.found.items()}
+    firsts = await admin.each_earliest_offset(list(kept_from))
+    ends = {place: position.bookmarks[-1] for place, position in positions.items() if position.bookmarks}
+    listed = await admin.list_groups()
+    wanted = [group for group, kind in listed.items() if kind != SHARE and not group.startswith(WORKERS_GROUPS)]
+    groups = await admin.each_group_offsets(dict.fromkeys(wanted))
+    overdue = find_overdue_topics(kept_from, firsts.found, ends, groups.found.values())
+    warnings = [describe_overdue_topics(overdue)] if overdue else []
+    unknown = []
+    if places := sorted({*times.errors, *firsts.errors}):
+        unknown.append(describe_partitions(places))
+    if groups.errors:
+        unknown.append(name_items("group", sorted(groups.errors)))
+    if unknown:
+        warnings.append(
+            f"Sluice couldn't read the offsets of {' and '.join(unknown)}, so it doesn't know whether the retention"
+            " deletes unread records there"
+        )
+    return warnings

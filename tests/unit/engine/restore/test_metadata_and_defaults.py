@@ -1,0 +1,108 @@
+"""A restore brings back the metadata of Kafka Streams, and the settings that were in effect."""
+
+from tests.simulation.kafka.groups import Commit
+from tests.support.commit_metadata import commit_of_streams, read_metadata
+from tests.unit.engine.restore.restores import (
+    advance,
+    archive_kafka,
+    lose_everything,
+    pass_time,
+    read_records,
+    restart_operator,
+    story,
+    write_old_points,
+)
+from tests.unit.engine.world import CLUSTER
+
+DAY = 86_400
+
+
+def add_table(kafka):
+    kafka.static_config["log.cleanup.policy"] = "compact"
+    kafka.create_topic("state", 1)
+    kafka.produce("state", 0, (b"ann", b"1"), (b"bob", b"2"))
+
+
+async def read_later(world, topic, days):
+    await pass_time(world, days * DAY)
+    world.kafka.clean()
+    return read_records(world.kafka, topic)
+
+
+@story
+async def test_streams_gets_its_metadata_back_and_the_result_lists_groups_that_had_other_metadata(world):
+    world.kafka.commit("counter", {("orders", 0): commit_of_streams(7, 5000), ("orders", 2): commit_of_streams(0, 9)})
+    world.kafka.commit("parallel", {("orders", 0): Commit(7, "done: 9, 11")})
+    world.kafka.commit("sluice-replay-1", {("orders", 0): Commit(7, "a position")})
+    await archive_kafka(world)
+    lost = await lose_everything(world)
+    await advance(world, 2)
+    await restart_operator(world)
+    (warning,) = (await advance(world))["warnings"]
+    assert warning.startswith("group parallel has committed metadata")
+    assert world.kafka.groups["counter"].offsets["orders", 0] == 2
+    assert read_metadata(world.kafka, "counter") == read_metadata(lost, "counter")
+    assert read_metadata(world.kafka, "parallel") == {}
+
+
+@story
+async def test_a_point_without_metadata_says_so_for_streams_applications_only(world):
+    world.kafka.create_topic("counter-totals-changelog", 1, {"cleanup.policy": "compact"})
+    world.kafka.commit("counter", {("orders", 0): commit_of_streams(7, 5000)})
+    with write_old_points():
+        await archive_kafka(world)
+    await lose_everything(world)
+    warnings = (await advance(world))["warnings"]
+    assert "Streams application counter may therefore emit final window results again" in warnings[0]
+    assert "This cluster's defaults therefore apply to topic orders," in warnings[1]
+
+
+@story
+async def test_a_table_that_the_brokers_default_compacted_remains_a_table_when_a_topic_object_adopts_it(world):
+    add_table(world.kafka)
+    await archive_kafka(world)
+    lost = await lose_everything(world)
+    assert (await advance(world))["warnings"] == []
+    topic = world.put(
+        "Topic",
+        "state",
+        {"clusterRef": {"name": CLUSTER.name, "namespace": CLUSTER.namespace}, "config": {"segment.ms": "3600000"}},
+    )
+    await world.settle(topic)
+    assert world.kafka.topics["state"].config == {"cleanup.policy": "compact", "segment.ms": "3600000"}
+    assert await read_later(world, "state", 15) == read_records(lost, "state")
+
+
+@story
+async def test_a_longer_default_retention_is_inherited_and_a_shorter_one_is_not(world):
+    world.kafka.static_config |= {"log.retention.ms": str(365 * DAY * 1000), "log.retention.bytes": "1000000"}
+    world.kafka.create_topic("history", 1)
+    world.kafka.produce("history", 0, b"kept")
+    await archive_kafka(world)
+    lost = await lose_everything(world)
+    await advance(world)
+    assert world.kafka.topics["history"].config == {"retention.ms": str(365 * DAY * 1000)}
+    assert await read_later(world, "history", 30) == read_records(lost, "history")
+
+
+@story
+async def test_a_table_of_a_point_without_defaults_keeps_its_records_and_the_result_says_why(world):
+    add_table(world.kafka)
+    world.kafka.set_config("state", {"retention.ms": "3600000"})
+    with write_old_points():
+        await archive_kafka(world)
+    lost = await lose_everything(world)
+    (warning,) = (await advance(world))["warnings"]
+    assert "state were compacted at some time" in warning
+    assert "makes the retention unlimited" in warning
+    assert await read_later(world, "state", 15) == read_records(lost, "state")
+
+
+@story
+async def test_a_held_table_is_reported_because_it_cannot_inherit_the_policy(world):
+    add_table(world.kafka)
+    world.kafka.set_config("state", {"cleanup.policy": ""})
+    await archive_kafka(world)
+    await lose_everything(world)
+    assert "could delete records of the held topic state" in (await advance(world))["warnings"][-1]
+    assert world.kafka.topics["state"].config == {"cleanup.policy": ""}
