@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from sluice.api.topic import RETENTION_KEYS
 from sluice.plan.kafka_types import ConfigValue
 
 DEFAULTED_SETTINGS: Final = (
-    *sorted(RETENTION_KEYS),
+    "cleanup.policy",
+    "retention.bytes",
+    "retention.ms",
     "delete.retention.ms",
     "min.compaction.lag.ms",
     "max.compaction.lag.ms",
