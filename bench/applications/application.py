@@ -66,6 +66,9 @@ class Application(ABC):
     async def start(self, region: Region) -> None:
         """Start the application and its load, and return when it has results. Its Users and Topics are ready."""
 
+    def check_running(self) -> None:  # noqa: B027 - optional
+        """Fail if the application or its load has ended, because a recovery would then show nothing."""
+
     async def prepare_switchover(self, region: Region) -> None:  # noqa: B027 - most applications need no step
         """Follow the guide's steps before a switchover. A disaster has no such warning."""
 

@@ -7,7 +7,7 @@ import json
 import os
 import sys
 import time
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -171,26 +171,33 @@ class Region:
 
 @dataclass
 class Regions:
-    """A primary and its standby. After a promotion, the ``standby`` attribute is the previous primary."""
+    """A primary and its standby. After a promotion, the ``standby`` attribute is the previous primary.
+
+    Attributes:
+        objects: manifests that are applied in the namespace of each region.
+        archive_topics: further fields for the Archive's ``spec.topics``.
+    """
 
     kubeconfig: Path
     s3: S3Access
     folder: Path
     quick: bool
     jvm: Sequence[str]
+    objects: Sequence[Body] = ()
+    archive_topics: Mapping[str, Any] = field(default_factory=dict)
     primary: Region = field(init=False)
     standby: Region = field(init=False)
     bucket: str = field(init=False)
     _open: dict[Region, AsyncExitStack] = field(default_factory=dict)
     _count: int = 0
 
-    async def start_region(self, *, external: bool = False, follows: bool = False) -> Region:
+    async def start_region(self, *, external: bool = False, follows: bool = False, restores: bool = False) -> Region:
         """Start a region with an empty Kafka cluster. An ``external`` one has neither TLS nor an authorizer."""
-        region = await self._prepare_region(external=external, follows=follows)
+        region = await self._prepare_region(external=external, follows=follows, restores=restores)
         await region.recover()
         return region
 
-    async def _prepare_region(self, *, external: bool, follows: bool) -> Region:
+    async def _prepare_region(self, *, external: bool, follows: bool, restores: bool = False) -> Region:
         """A region whose operator and pods aren't running yet."""
         self._count += 1
         folder, config = self.folder / f"region-{self._count}", _BROKER | ({} if external else AUTHORIZER)
@@ -200,11 +207,13 @@ class Regions:
             world = await stack.enter_async_context((open_world if external else guarded_world)(self.kubeconfig, kafka))
             region = Region(folder, kafka, world, quick=self.quick)
             stack.push_async_callback(region.fail)
-            restore = {"archive": {"name": ARCHIVE}, "follow": True} if follows else None
+            restore = {"archive": {"name": ARCHIVE}, "follow": follows or None} if follows or restores else None
             await region.patch_cluster({"probe": {"enabled": False}, "restoreFrom": restore})
             if not external:
                 await _complete_managed_cluster(world, kafka)
             await self._apply_archive(world)
+            for body in self.objects:
+                await world.apply(body["kind"], body["metadata"]["name"], body["spec"])
             self._open[region] = stack.pop_all()
         return region
 
@@ -214,7 +223,7 @@ class Regions:
         await world.make_secret("root", {"key": "01" * 32})
         storage = {"url": f"s3://{self.bucket}/main", "endpoint": s3.endpoint, "region": s3.region}
         spec = {
-            "topics": {"all": True},
+            "topics": {"all": True, **self.archive_topics},
             "storage": storage | {"secretName": "bucket"},
             "encryption": {"secretName": "root", "confirmedCopy": make_root_key().name},
             "keep": "30d",
@@ -284,8 +293,8 @@ class Regions:
 
         return dict(await self.wait(read, f"the new primary reports {expected}"))
 
-    async def wait_for_restore_point(self, since: float | None = None) -> None:
-        """Wait for a restore point that is taken after the Unix time ``since``, or else after this call."""
+    async def wait_for_restore_point(self, since: float | None = None, topics: Collection[str] = ()) -> None:
+        """Wait for a restore point with these topics, taken after the Unix time ``since`` or else after this call."""
         world = self.primary.world
         since_ms = (since or time.time()) * 1000
 
@@ -296,7 +305,9 @@ class Regions:
             world.index.put(await world.body(self.primary.archive))
             repository = await world.context.archives.open(world.context.archives.find(world.namespace, ARCHIVE))
             found = await repository.catalog.find_point()
-            return found is not None and found.point is not None and found.point.time_ms > since_ms
+            if found is None or found.point is None:
+                return False
+            return found.point.time_ms > since_ms and {topic.name for topic in found.point.topics} >= set(topics)
 
         await self.wait(is_taken, "a new restore point")
 
@@ -369,9 +380,11 @@ async def open_regions(
     external: bool = False,
     quick: bool = True,
     jvm: Sequence[str] = JAVA_OPTIONS,
+    objects: Sequence[Body] = (),
+    archive_topics: Mapping[str, Any] | None = None,
 ) -> AsyncIterator[Regions]:
     """A primary with a new bucket, and no standby yet. Unless ``quick``, the operators have their usual intervals."""
-    regions = Regions(kubeconfig, s3, folder, quick, jvm)
+    regions = Regions(kubeconfig, s3, folder, quick, jvm, objects, archive_topics or {})
     regions.bucket = await asyncio.to_thread(s3.create_bucket)
     try:
         regions.primary = await regions.start_region(external=external)

@@ -1,0 +1,136 @@
+"""The manual's steps for Kafka itself in a switchover, a failover and a restore."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any, Final
+
+import yaml
+
+from bench.applications.application import Application, Recovery
+from bench.applications.results import RecoveryReports
+from sluice.api.objects import Key
+from tests.integration.support.regions import Region, Regions, open_regions
+from tests.integration.support.world import CLUSTER, Body
+from tests.support.object_store import S3Access
+
+StopClients = Callable[[], Awaitable[object]]
+
+
+@asynccontextmanager
+async def open_regions_for(
+    applications: Sequence[Application], kubeconfig: Path, s3: S3Access, folder: Path, *, quick: bool
+) -> AsyncIterator[Regions]:
+    """A primary on which the applications' objects are ready. Each later region gets the same objects."""
+    objects: list[Body] = []
+    archive_topics: dict[str, Any] = {}
+    for application in applications:
+        objects += yaml.safe_load_all(application.manifests.read_text())
+        archive_topics |= application.archive_topics
+    for body in objects:
+        if body["kind"] == "Topic":
+            body["spec"]["replicas"] = 1  # a region has one broker
+    opening = open_regions(kubeconfig, s3, folder, quick=quick, objects=objects, archive_topics=archive_topics)
+    async with opening as regions:
+        await wait_for_objects(regions)
+        yield regions
+
+
+async def wait_for_objects(regions: Regions) -> None:
+    """Wait until the applications' Users and Topics are ready on the primary."""
+    world = regions.primary.world
+    waiting = [Key(body["kind"], world.namespace, body["metadata"]["name"]) for body in regions.objects]
+
+    async def are_ready() -> bool:
+        waiting[:] = [key for key in waiting if _find_condition(await world.status(key), "Ready") != "True"]
+        return not waiting
+
+    await regions.wait(are_ready, lambda: f"these objects are ready: {waiting}")
+
+
+async def wait_until_protected(regions: Regions, recovery: Recovery) -> None:
+    """Wait until the archive includes the topics that the applications have created, and a standby has filled them."""
+    topics = await _list_topics(regions.primary)
+    await regions.wait_for_restore_point(topics=topics)
+    if recovery is Recovery.RESTORE:
+        return
+
+    async def are_created() -> bool:
+        return topics <= await _list_topics(regions.standby)
+
+    def is_possible(status: Body) -> bool:
+        return not (status.get("filling") or status.get("switchoverBlockers") or status.get("failoverBlockers"))
+
+    await regions.wait(are_created, "the standby has all topics")
+    await regions.wait_for_standby(is_possible, "nothing blocks a promotion")
+
+
+async def switch_over(regions: Regions, stop_clients: StopClients) -> RecoveryReports:
+    """Switch over while the clients are running, and then stop them."""
+    archive = await regions.primary.world.status(regions.primary.archive)
+    output = await regions.standby.run_command("standby", "switchover", CLUSTER)
+    await regions.finish_promotion()
+    await stop_clients()
+    await regions.close(regions.primary)
+    return await _collect_reports(regions.primary, archive, output)
+
+
+async def fail_over(regions: Regions, stop_clients: StopClients) -> RecoveryReports:
+    """Kill the primary's broker, writer and operator, and promote the standby."""
+    archive = await regions.primary.world.status(regions.primary.archive)
+    await regions.primary.fail()
+    await stop_clients()
+    output = await regions.standby.run_command("standby", "failover", CLUSTER, "--reason", "benchmark")
+    await regions.finish_promotion()
+    return await _collect_reports(regions.primary, archive, output)
+
+
+async def restore(regions: Regions, stop_clients: StopClients) -> RecoveryReports:
+    """Kill the primary's broker, writer and operator, and restore its archive in a new region."""
+    archive = await regions.primary.world.status(regions.primary.archive)
+    await regions.primary.fail()
+    await stop_clients()
+    await regions.close()
+    region = await regions.start_region(restores=True)
+    regions.primary = region
+    confirmed: list[str] = []
+
+    async def confirm_until_completed() -> bool:
+        status = (await region.world.status(region.world.cluster)).get("restore", {})
+        # A user would have to confirm missing records too. The round counts each confirmation as a gap.
+        if entries := [entry for entry in status.get("missing", ()) if entry not in confirmed]:
+            confirmed.extend(entries)
+            await region.patch_cluster({"restoreFrom": {"allowMissing": confirmed}})
+        return bool(status.get("phase") == "Completed")
+
+    await regions.wait(confirm_until_completed, "the restore is completed")
+    return await _collect_reports(region, archive, confirmed=confirmed)
+
+
+RECOVERIES: Final[dict[Recovery, Callable[[Regions, StopClients], Awaitable[RecoveryReports]]]] = {
+    Recovery.SWITCHOVER: switch_over,
+    Recovery.FAILOVER: fail_over,
+    Recovery.RESTORE: restore,
+}
+
+
+async def _collect_reports(
+    region: Region, archive: Body, output: str = "", confirmed: Sequence[str] = ()
+) -> RecoveryReports:
+    status = (await region.world.status(region.world.cluster))["restore"]
+    return RecoveryReports(
+        without_gaps=_find_condition(archive, "WithoutGaps"),
+        messages=[status["message"], *status.get("warnings", ()), *output.splitlines()],
+        incomplete=status.get("standby", {}).get("incomplete", []),
+        confirmed=confirmed,
+    )
+
+
+async def _list_topics(region: Region) -> set[str]:
+    return {name for name in await region.world.admin.describe_topics() if not name.startswith(("sluice-", "__"))}
+
+
+def _find_condition(status: Body, type_: str) -> str | None:
+    return next((one["status"] for one in status.get("conditions", ()) if one["type"] == type_), None)
