@@ -42,12 +42,14 @@ def write_topics(
     days: int = 8,
     keyless: Iterable[str] = (),
     future_ms: int = 0,
+    connect_offsets: Iterable[str] = (),
 ) -> None:
     """Replace the file of topics at once, as a kubelet does."""
     now_ms, before = int(time.time() * 1000), WriterTopics.from_bytes(file.read_bytes()) if file.exists() else None
     ids = [KeyId(id_, format_key_day(now_ms + day * _DAY_MS)) for id_ in names.keys() - keyless for day in range(days)]
     topics = WriterTopics.update(before, names, list(in_kafka), {one: derive_test_key(one) for one in ids}, INDEX_KEYS)
-    file.with_suffix(".new").write_bytes(replace(topics, future_ms=future_ms).to_bytes())
+    topics = replace(topics, future_ms=future_ms, connect_offsets=frozenset(connect_offsets))
+    file.with_suffix(".new").write_bytes(topics.to_bytes())
     file.with_suffix(".new").replace(file)
 
 

@@ -81,6 +81,12 @@ class ArchiveTopics(Model):
     selector: LabelSelector | None = Field(
         default=None, description="Selects Topic objects by their labels, in all namespaces that the cluster allows."
     )
+    connect_offsets: list[TopicName] | None = Field(
+        default=None,
+        max_length=100,
+        description="Names of the topics in which Kafka Connect stores the offsets of source connectors (`offset.storage.topic`). These topics are archived, and a restore or a failover never makes their offsets newer than the records that the connectors wrote.",
+        json_schema_extra={"x-kubernetes-list-type": "set"},
+    )
 
 
 class ArchiveStorage(Model):
@@ -417,6 +423,10 @@ class ArchiveStatus(Status):
     internal_topics: list[str] = Field(
         default_factory=list,
         description="Topics that `spec.topics` matches, but that aren't archived because they are internal.",
+    )
+    unlisted_connect_offsets: list[str] | None = Field(
+        default=None,
+        description="Topics that seem to contain the offsets of Kafka Connect, but that aren't in `spec.topics.connectOffsets`.",
     )
     root_key: str | None = Field(
         default=None, description="Fingerprint or version of the root key that all keyrings are encrypted with."

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Container, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple
 
 _CHANGELOG: Final = "-changelog"
@@ -47,7 +47,7 @@ def find_streams_applications(
     changelogs: dict[str, list[str]] = defaultdict(list)
     repartitions: dict[str, list[str]] = defaultdict(list)
     for topic in sorted(set(filter(has_internal_name, topic_names))):
-        candidates = list(_find_fitting_ids(topic, groups))
+        candidates = [group for group in _list_fitting_ids(topic) if group in groups]
         if not candidates:
             continue
         readers = [group for group in candidates if read_by is not None and group in read_by.get(topic, ())]
@@ -74,7 +74,12 @@ def has_internal_name(topic: str) -> bool:
 
 def is_repartition_of(group: str, topic: str) -> bool:
     """Whether a topic in which the group has committed offsets is one of the group's repartition topics."""
-    return not topic.endswith(_CHANGELOG) and any(_find_fitting_ids(topic, {group}))
+    return group in list_possible_owners(topic)
+
+
+def list_possible_owners(topic: str) -> list[str]:
+    """The ids of all groups whose repartition topic this could be; empty for any other name."""
+    return [] if topic.endswith(_CHANGELOG) else _list_fitting_ids(topic)
 
 
 def _find_ending(topic: str) -> int | None:
@@ -85,17 +90,18 @@ def _find_ending(topic: str) -> int | None:
     return None if match is None else match.start()
 
 
-def _find_fitting_ids(topic: str, groups: Container[str]) -> Iterator[str]:
-    """The groups whose internal topic this could be, longest id first."""
+def _list_fitting_ids(topic: str) -> list[str]:
+    """The ids of all applications whose internal topic this could be, longest first."""
     ending = _find_ending(topic)
     if ending is None:
-        return
+        return []
     # A changelog's name always includes the name of its store.
     end = topic.rfind("-", 0, ending) if topic.endswith(_CHANGELOG) else ending
+    ids = []
     while end > 0:
-        if topic[:end] in groups:
-            yield topic[:end]
+        ids.append(topic[:end])
         end = topic.rfind("-", 0, end)
+    return ids
 
 
 def _has_changelog_settings(own: Mapping[str, str]) -> bool:

@@ -120,6 +120,21 @@ spec:
                           type: object
                         type: array
                     type: object
+                  connectOffsets:
+                    items:
+                      maxLength: 249
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
+                        message: 'the name of a topic isn''t a name that Kafka allows: use only letters, digits and the characters
+                          "." "_" "-", and neither "." nor ".." alone'
+                    maxItems: 100
+                    type: array
+                    description: Names of the topics in which Kafka Connect stores the offsets of source connectors (`offset.storage.topic`).
+                      These topics are archived, and a restore or a failover never makes their offsets newer than the records
+                      that the connectors wrote.
+                    x-kubernetes-list-type: set
                 type: object
                 x-kubernetes-validations:
                 - message: 'topics selects nothing: set all: true, names, prefixes or selector'
@@ -796,6 +811,11 @@ spec:
                 items:
                   type: string
                 type: array
+              unlistedConnectOffsets:
+                items:
+                  type: string
+                type: array
+                description: Topics that seem to contain the offsets of Kafka Connect, but that aren't in `spec.topics.connectOffsets`.
               rootKey:
                 type: string
                 description: Fingerprint or version of the root key that all keyrings are encrypted with.

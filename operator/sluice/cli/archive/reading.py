@@ -25,6 +25,7 @@ from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.records.records import Record
 from sluice.plan.archive.commits import GapCause, PartitionId
 from sluice.plan.archive.health import GAP_CAUSES
+from sluice.plan.archive.purged_records import warn_of_purged_records
 from sluice.plan.browse.decoding import RecordDecoder, format_timestamp
 from sluice.plan.replay_range_parsing import EARLIEST, LATEST, names_snapshot, parse_copy_bound
 from sluice.plan.text import format_bytes, format_count, join_some
@@ -221,8 +222,8 @@ async def _print_topic(
             f"{topic.name} is only archived up to {_write_time(topic.last_ms)}, but the range extends to"
             f" {_write_time(latest)}"
         )
-    for lack in lacks:
-        print_note(lack)
+    for note in (*warn_of_purged_records(topic.name), *lacks):
+        print_note(note)
     await _print_records(repository, {p: at for p, at in ranges.items() if at[0] < at[1]}, output)
     return INCOMPLETE if lacks else 0
 

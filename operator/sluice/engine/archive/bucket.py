@@ -28,7 +28,7 @@ from sluice.plan.read_only import is_read_only
 from sluice.plan.standby.started import is_standby
 
 AGAIN_SECONDS: Final = 10.0
-NO_TOPICS: Final = dict.fromkeys(("topics", "topicNames", "ownTopics", "internalTopics"))
+NO_TOPICS: Final = dict.fromkeys(("topics", "topicNames", "ownTopics", "internalTopics", "unlistedConnectOffsets"))
 
 
 async def check_spec(scan: ArchiveScan) -> None:

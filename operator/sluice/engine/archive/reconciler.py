@@ -11,6 +11,7 @@ from sluice.api.objects import Archive, Key, cluster_key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError
 from sluice.engine.archive import bucket, root_rotation_summaries_audit, vault_root_key
+from sluice.engine.archive.connect_offsets import ConnectOffsetsSearch
 from sluice.engine.archive.expiry import ExpiryStep
 from sluice.engine.archive.handover.steps import HandoverSteps, abandon_switchover
 from sluice.engine.archive.key_replacement import ErasedRecordsStep, LeakedKeysStep, end_finished_rewrite
@@ -23,6 +24,7 @@ from sluice.engine.archive.repairs import follow_repairs
 from sluice.engine.archive.replaced_objects import ReplacedObjectsStep
 from sluice.engine.archive.status import ArchiveGaps, ArchiveStatusWriter, measure_restore_point
 from sluice.engine.archive.step_values import ArchiveScan
+from sluice.engine.archive.unarchived_state import find_unarchived_state
 from sluice.engine.archive.verification import verify_archive
 from sluice.engine.archive.writer import (
     ArchiveWriters,
@@ -79,6 +81,7 @@ class ArchiveReconciler:
         self._status = ArchiveStatusWriter(context)
         self._older_points = OlderPointsStep()
         self._handover = HandoverSteps()
+        self._connect_offsets = ConnectOffsetsSearch()
         self._steps: Sequence[AnyStep[ArchiveScan]] = (
             vault_root_key.measure_rotation,
             bucket.check_spec,
@@ -104,6 +107,8 @@ class ArchiveReconciler:
             self._handover.advance_switchover,
             root_rotation_summaries_audit.write_summaries,
             root_rotation_summaries_audit.audit_last_commit,
+            find_unarchived_state,
+            self._connect_offsets,
             ReadCheckStep(),
             ArchiveGaps(),
             _continue_without(end_finished_rewrite),
@@ -133,6 +138,7 @@ class ArchiveReconciler:
             await notify_leaving(self._steps, key, None, DepartureReason.GONE)
             for part in (self._writers, self._status, self._older_points, self._handover, self._context.archives):
                 part.forget(key)
+            self._connect_offsets.forget(key)
         for archive in due.finalizing:
             await notify_leaving(self._steps, archive.key, archive, DepartureReason.DELETING)
             cluster = cluster_key(archive.spec.cluster_ref, archive.namespace)

@@ -223,7 +223,11 @@ class ArchiveWriters:
         topics = WriterTopics.update(before, selection.names, selection.all_ids, keys, index_keys)
         future_ms = find_future_time(head, self._context.archives.read_clock_ms())
         chosen_by, repairs = _hash_topics(scan.archive), list_repairs(scan.damage)
-        state.topics = replace(topics, chosen_by=chosen_by, repairs=repairs, future_ms=future_ms)
+        listed = scan.archive.spec.topics.connect_offsets or ()
+        connect_offsets = frozenset(topic_id for topic_id, name in selection.names.items() if name in listed)
+        state.topics = replace(
+            topics, chosen_by=chosen_by, repairs=repairs, future_ms=future_ms, connect_offsets=connect_offsets
+        )
         state.keys_for = keys_for
         if state.topics != before:
             await self._context.kube.apply(manifests.topics_secret(objects, state.topics.to_bytes()))

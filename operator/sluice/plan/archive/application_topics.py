@@ -25,4 +25,6 @@ def list_applications(point: RestorePoint) -> list[StreamsApplication]:
 def list_state_topics(point: RestorePoint) -> frozenset[str]:
     """The ids of the topics that must match the groups' offsets: changelogs, repartition topics, Connect's offsets."""
     names = {name for found in list_applications(point) for name in (*found.changelogs, *found.repartitions)}
-    return frozenset(topic.topic_id for topic in point.topics if topic.name in names).union(point.connect_offsets)
+    return frozenset(
+        topic.topic_id for topic in point.topics if topic.name in names or topic.topic_id in point.connect_offsets
+    )

@@ -46,6 +46,8 @@ class ArchiveSelection:
         own: the names of Sluice's own topics.
         internal: the internal topics that ``all`` or a prefix matches.
         unmatched: a sentence on each part of ``spec.topics`` that matches no topic.
+        unselected: the names of the topics that ``spec.topics`` doesn't match.
+        unarchived_state: a sentence on the applications that keep their state in those topics.
     """
 
     names: Mapping[str, str]
@@ -55,6 +57,8 @@ class ArchiveSelection:
     own: Collection[str] = ()
     internal: Sequence[str] = ()
     unmatched: Sequence[str] = ()
+    unselected: Collection[str] = ()
+    unarchived_state: str = ""
 
     @property
     def user_names(self) -> list[str]:
@@ -84,8 +88,10 @@ class ArchiveSelection:
         return message
 
     def describe_lacks(self) -> str:
-        """All that is selected in vain; empty if the Archive has what its spec asks for."""
+        """All that is selected in vain, and the state that isn't selected; empty if nothing is missing."""
         parts = [*self.unmatched, *([self._describe_left_out()] if self.left_out else [])]
+        if self.unarchived_state:
+            parts.append(self.unarchived_state)
         if not self.user_names:
             remedy = "" if parts else ": create a topic, or correct spec.topics"
             parts.insert(0, f"only Sluice's own topics are being archived{remedy}")
@@ -135,20 +141,22 @@ def select_topics(
     owners = set(find_owners((body for body in bodies if body["kind"] == "Topic"), cluster).values())
     declared |= {name_in_kafka(body): body for body in bodies if key_of(body) in owners}
     forbidden = {policy.topic: why for policy in policies if (why := _explain_residency(spec, policy))}
-    named, prefixes = {*wanted.names, *own}, tuple(wanted.prefixes)
+    listed = _list_named_topics(spec)
+    named, prefixes = {*listed, *own}, tuple(wanted.prefixes)
     names, inherited, internal, has_labelled = {}, [], [], False
-    left_out = dict.fromkeys(
-        set(wanted.names) - in_kafka.keys() - set(own),
-        "the topic doesn't exist in Kafka, or Sluice has no permission to see it. Create the topic, or correct"
-        " spec.topics.names",
-    )
+    left_out = {
+        name: "the topic doesn't exist in Kafka, or Sluice has no permission to see it. Create the topic, or correct"
+        f" {field}"
+        for name, field in listed.items()
+        if name not in in_kafka and name not in own
+    }
     for name, topic in in_kafka.items():
         its = declared.get(name)
         is_labelled = its is not None and matches_labels(wanted.selector, its["metadata"].get("labels") or {})
         has_labelled |= is_labelled
         if _is_internal(topic):
-            if name in named:
-                left_out[name] = "it is an internal topic. Remove it from spec.topics.names"
+            if name in listed:
+                left_out[name] = f"it is an internal topic. Remove it from {listed[name]}"
             elif wanted.all or name.startswith(prefixes):
                 internal.append(name)
         elif wanted.all or is_labelled or name in named or name.startswith(prefixes):
@@ -166,7 +174,16 @@ def select_topics(
             inherited.append(name)
     all_ids = {topic.id for topic in in_kafka.values()}
     unmatched = _describe_unmatched(spec, in_kafka.values(), has_labelled=has_labelled or bool(inherited))
-    return ArchiveSelection(names, left_out, all_ids, inherited, {*own, RECORD_TOPIC}, sorted(internal), unmatched)
+    unselected = in_kafka.keys() - names.values() - left_out.keys()
+    return ArchiveSelection(
+        names, left_out, all_ids, inherited, {*own, RECORD_TOPIC}, sorted(internal), unmatched, unselected
+    )
+
+
+def _list_named_topics(spec: ArchiveSpec) -> dict[str, str]:
+    """The topics that a spec selects by name, each with the field that lists it."""
+    connect_offsets = dict.fromkeys(spec.topics.connect_offsets or (), "spec.topics.connectOffsets")
+    return dict.fromkeys(spec.topics.names, "spec.topics.names") | connect_offsets
 
 
 def _is_internal(topic: TopicDescription) -> bool:
@@ -191,7 +208,7 @@ def _describe_unmatched(spec: ArchiveSpec, in_kafka: Iterable[TopicDescription],
 def may_have_records(archive: Archive, topic: str, labels: Mapping[str, str], since_ms: int | None) -> bool:
     """Whether an Archive selects a topic, and has a restore point that is at least as late as ``since_ms``."""
     wanted, point = archive.spec.topics, archive.status.restore_point
-    is_named = topic in wanted.names or topic.startswith(tuple(wanted.prefixes))
+    is_named = topic in _list_named_topics(archive.spec) or topic.startswith(tuple(wanted.prefixes))
     is_selected = wanted.all or is_named or matches_labels(wanted.selector, labels)
     is_left_out = topic in INTERNAL_TOPICS or topic in archive.status.left_out_for_at_most
     if not is_selected or point is None or is_left_out:

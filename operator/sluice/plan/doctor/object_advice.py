@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
@@ -19,7 +20,7 @@ from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.cluster.disk_forecast import warn_of_full_disk
 from sluice.plan.cluster.volume_limits import read_pool
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time
-from sluice.plan.text import join_sentences
+from sluice.plan.text import join_sentences, name_items
 from sluice.plan.user.client_restarts import TROUBLE
 
 LONG: Final = timedelta(minutes=15)
@@ -374,6 +375,7 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
             is_well = own["status"] == ("False" if own["type"] == "Stuck" else "True")
             if not is_well and own["reason"] not in (ready["reason"], Reason.PROGRESSING):
                 yield from _diagnose_condition(key, own, now)
+        yield from _diagnose_connect_offsets(body, key)
     growth = conditions.get("VolumesCanGrow") or {}
     if growth.get("status") == "False":
         yield from _diagnose_condition(key, growth, now)
@@ -523,6 +525,18 @@ def _diagnose_disks(body: Body, key: Key, *, can_grow: bool) -> Iterator[DoctorF
             blocks = "nothing yet, but a broker stops when its disk is full"
             then = format_command(_EDIT if pool is not None and grow_to is None else _DESCRIBE, key)
             yield DoctorFinding(severity, key, Reason.DISK_FILLING.value, what, blocks, then)
+
+
+def _diagnose_connect_offsets(body: Body, key: Key) -> Iterator[DoctorFinding]:
+    """A suggestion for an Archive. It is only a note, because Sluice can't be sure what a topic is used for."""
+    listed = (body["spec"].get("topics") or {}).get("connectOffsets") or []
+    if unlisted := [name for name in body["status"].get("unlistedConnectOffsets") or () if name not in listed]:
+        what = (
+            f"Kafka Connect uses this cluster, and {name_items('topic', unlisted, 'seem')} to contain its offsets. If"
+            f" so, set this in spec.topics: connectOffsets: {json.dumps([*listed, *unlisted])}"
+        )
+        blocks = "nothing yet, but source connectors may skip or repeat records after a restore or a failover"
+        yield DoctorFinding(Severity.NOTE, key, "ConnectOffsetsNotListed", what, blocks, format_command(_EDIT, key))
 
 
 def _diagnose_standby(body: Body, key: Key) -> Iterator[DoctorFinding]:

@@ -87,7 +87,7 @@ FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
     "User": (NameField(NameKind.PRINCIPAL, "userName", or_own=True),),
     "RetentionHold": (NameField(NameKind.TOPIC, "topics"),),
     "Erasure": (NameField(NameKind.TOPIC, "topic"),),
-    "Archive": (NameField(NameKind.TOPIC, "topics.names"),),
+    "Archive": (NameField(NameKind.TOPIC, "topics.names"), NameField(NameKind.TOPIC, "topics.connectOffsets")),
     "ReplayJob": (
         NameField(NameKind.TOPIC, "source.topic"),
         NameField(NameKind.TOPIC, "source.topics.topic"),

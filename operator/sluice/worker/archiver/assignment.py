@@ -97,6 +97,7 @@ class WriterTopics:
         chosen_by: a digest of the ``spec.topics`` that selected them. Only the operator reads it.
         repairs: the offsets to copy again, since a verification has found their copies damaged.
         future_ms: the time of the newest commit, if that lies in the future by the operator's clock; or else 0.
+        connect_offsets: the ids of those topics in ``names`` in which Kafka Connect stores its offsets.
     """
 
     names: Mapping[str, str] = field(default_factory=dict)
@@ -107,6 +108,7 @@ class WriterTopics:
     chosen_by: str = ""
     repairs: Mapping[PartitionId, tuple[Repair, ...]] = field(default_factory=dict)
     future_ms: int = 0
+    connect_offsets: frozenset[str] = frozenset()
 
     @classmethod
     def update(
@@ -133,6 +135,7 @@ class WriterTopics:
             "chosen_by": self.chosen_by,
             "repairs": [[*place, repairs] for place, repairs in sorted(self.repairs.items())],
             "future_ms": self.future_ms,
+            "connect_offsets": sorted(self.connect_offsets),
         }
         return zlib.compress(json.dumps(value, sort_keys=True, separators=(",", ":")).encode())
 
@@ -150,6 +153,7 @@ class WriterTopics:
                 value["chosen_by"],
                 repairs={PartitionId(t, p): tuple(map(Repair._make, rows)) for t, p, rows in value.get("repairs", ())},
                 future_ms=value.get("future_ms", 0),
+                connect_offsets=frozenset(value.get("connect_offsets", ())),
             )
         except _MALFORMED as error:
             raise BadPlanError(

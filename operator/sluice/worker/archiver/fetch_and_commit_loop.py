@@ -41,6 +41,7 @@ from sluice.worker.archiver.kafka_metadata_polling import Address, WriterAdmin
 from sluice.worker.archiver.next_commit_state import FollowedPartition, PendingPoint, RepairProgress, WriterProgress
 from sluice.worker.archiver.open_transaction_restore_points import PointHistory
 from sluice.worker.archiver.pack_upload_and_fencing import PackUploads, WriterChain
+from sluice.worker.archiver.processed_offsets import add_processed_offsets
 from sluice.worker.archiver.tail_copy import HeldPartition, TailCopy
 from sluice.worker.kafka_source import is_only_compacted
 from sluice.worker.source import WantedBatches
@@ -179,7 +180,9 @@ class WriterSession:
             survey = await self._admin.survey(self._assignment, topics, clock.read_ms(), with_point=with_point)
             if with_point:
                 self._patience_ends = time.monotonic() + self._assignment.commit_seconds * _PATIENCE_SHARE
-            progress.take_survey(topics, survey, with_point=with_point)
+            await add_processed_offsets(self._admin, survey, topics.names, progress.partitions)
+            for place, run, key_id in progress.take_survey(topics, survey, with_point=with_point):
+                self._packs.add(place, run, key_id, topics.keys[key_id], base=False)
             self._keys = ("", {})
             for address in {seen.leader for seen in survey.partitions.values()} - self._fetchers.keys():
                 self._fetchers[address] = asyncio.Event()
@@ -386,6 +389,10 @@ class WriterSession:
             self._suspend(followed, error_from_code(part.error, f"fetching {followed.name}").message)
         elif followed.position.epoch == UNKNOWN and followed.seen is not None and followed.seen.end < offset:
             self._progress.note_replacement(followed, start)
+        elif followed.refused_at != offset:  # usually Kafka has deleted records, which the next survey settles
+            followed.refused_at = offset
+            followed.readable = False
+            self._survey_due.set()
         else:
             self._suspend(
                 followed,

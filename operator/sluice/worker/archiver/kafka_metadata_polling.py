@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -18,6 +19,7 @@ from sluice.kafka.partition_sizes import read_partition_sizes
 from sluice.kafka.record_errors import RefusedError
 from sluice.plan.archive.commits import MOST_OTHER_NAMES, RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.point_metadata import select_point_metadata
+from sluice.plan.archive.reading_order import are_unchanged, order_ends
 from sluice.plan.archive.topic_defaults import find_topic_defaults
 from sluice.plan.archive.writer_full_copy_decisions import list_other_topics, select_recorded_acls
 from sluice.plan.commit_metadata import select_streams_metadata
@@ -48,6 +50,8 @@ class WriterSurvey:
         places: all partitions that Kafka lists; ``partitions`` has those that can be read.
         problems: the reasons why others can't. That of a whole topic stands at its partition 0.
         deleted: the ids of topics that Kafka doesn't have.
+        processed: for repartition topics that start after the writer's position, the committed offset of their own
+            group, or None if Kafka can't return it at the moment. `add_processed_offsets` fills it.
         point: a restore point, if one was asked for, and Kafka told all that belongs in it.
         groups: with a point, the groups' offsets in all of Kafka's topics, which a later point may need.
         streams_metadata: the metadata that Kafka Streams committed with ``groups``.
@@ -58,6 +62,7 @@ class WriterSurvey:
     partitions: dict[PartitionId, SurveyedPartition] = field(default_factory=dict)
     problems: dict[PartitionId, str] = field(default_factory=dict)
     deleted: set[str] = field(default_factory=set)
+    processed: dict[PartitionId, int | None] = field(default_factory=dict)
     point: RestorePoint | None = None
     groups: dict[str, dict[PartitionId, int]] = field(default_factory=dict)
     streams_metadata: dict[str, dict[PartitionId, str]] = field(default_factory=dict)
@@ -80,25 +85,31 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
     async def survey(
         self, assignment: WriterAssignment, given: WriterTopics, now_ms: int, *, with_point: bool
     ) -> WriterSurvey:
-        """Look at the ``given`` topics. Raises `KafkaError` only if nothing can be said of any."""
+        """Look at the ``given`` topics. Raises `KafkaError` only if nothing can be said of any.
+
+        `plan.archive.reading_order` explains the order of the requests.
+        """
         survey = WriterSurvey(now_ms)
         groups: dict[str, Positions] = {}
         acls: list[AclBinding] = []
         in_kafka: dict[str, TopicDescription] = {}
-        if with_point:  # before the ends: what a group counts as done then has its output below them
-            try:
-                acls = await self._read_recorded_acls()
-                groups = await self._read_groups(assignment.group)
-                in_kafka = await self.describe_topics()
-            except KafkaError as error:
-                survey.problems[RESTORE_POINTS] = f"no restore point can be created: {error.message}"
         topics, harmless = await self._find_topics(given.names, survey)
         # Brokers' defaults may differ, and must not alternate in the points. All brokers have just listed their groups.
         node = (await self.broker_ids())[0] if with_point and not survey.problems.get(RESTORE_POINTS) else None
         configs = await self.each_topic_config(dict.fromkeys(topics), node=node)
         places = {TopicPartition(t.name, p.id): p for t in topics.values() for p in t.partitions}
+        rounds = order_ends(topics.values(), given.connect_offsets)
         starts = await self.each_earliest_offset(list(places), topics)
-        ends = await self.each_offset(dict.fromkeys(places, LATEST), topics=topics)
+        ends = await self.each_offset(dict.fromkeys(rounds.connect_offsets, LATEST), topics=topics)
+        if with_point:
+            with _noting_failure(survey):
+                acls = await self._read_recorded_acls()
+                groups = await self._read_groups(assignment.group)
+        ends.add(await self.each_offset(dict.fromkeys(rounds.streams_state, LATEST), topics=topics))
+        ends.add(await self.each_offset(dict.fromkeys(rounds.others, LATEST), topics=topics))
+        if with_point and RESTORE_POINTS not in survey.problems:
+            with _noting_failure(survey):
+                in_kafka = await self.describe_topics()
         brokers = await self.locate_brokers(assignment)
         for place, described in places.items():
             own, config = PartitionId(topics[place.topic].id, place.partition), configs.found.get(place.topic)
@@ -117,7 +128,7 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
                 "compact" in (policy or ""),
                 int(retention or _DEFAULT_DELETE_RETENTION_MS),
             )
-        if with_point and survey.problems.keys() <= harmless:
+        if with_point and survey.problems.keys() <= harmless and are_unchanged(topics.values(), in_kafka):
             sizes = await read_partition_sizes(self, places)
             at_point = [
                 _describe_at_point(survey, topic, configs.found[name], sizes) for name, topic in sorted(topics.items())
@@ -137,6 +148,7 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
                 len(others),
                 tuple(others[:MOST_OTHER_NAMES]),
                 streams_metadata=select_point_metadata(committed_in, survey.groups, survey.streams_metadata),
+                connect_offsets=given.connect_offsets.intersection(topic.id for topic in topics.values()),
                 other_metadata=other_metadata,
                 defaults=find_topic_defaults(configs.found.values()),
             )
@@ -201,6 +213,15 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
                 " broker"
             )
         return reasons
+
+
+@contextmanager
+def _noting_failure(survey: WriterSurvey) -> Iterator[None]:
+    """Continue the survey without a restore point if a request fails."""
+    try:
+        yield
+    except KafkaError as error:
+        survey.problems[RESTORE_POINTS] = f"no restore point can be created: {error.message}"
 
 
 def _note_groups(

@@ -5,7 +5,8 @@ the writer has fetched every partition up to there. It is dropped if Kafka has c
 compaction, deletion or an unclean election, because the archive could then not reproduce that state. A later survey
 proposes the next point.
 
-`plan.archive.writer_full_copy_decisions` explains bases and missed tombstones.
+`plan.archive.writer_full_copy_decisions` explains bases and missed tombstones, and
+`plan.archive.purged_records` the records that Kafka Streams deletes.
 """
 
 from __future__ import annotations
@@ -25,9 +26,11 @@ from sluice.plan.archive.commits import (
     GapCause,
     GroupMetadata,
     GroupOffsets,
+    KeyId,
     PartitionId,
     RestorePoint,
 )
+from sluice.plan.archive.purged_records import MOST_DROPPED_POINTS, find_owner_offset
 from sluice.plan.archive.repairs import Repair, choose_repair
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.archiver.assignment import WriterTopics
@@ -43,6 +46,14 @@ class RepairProgress(NamedTuple):
     begun: tuple[Repair, ...]
 
 
+class PurgedRun(NamedTuple):
+    """The empty run for offsets that Kafka Streams has purged, and the key for its chunk."""
+
+    place: PartitionId
+    run: BatchRun
+    key_id: KeyId
+
+
 @dataclass(slots=True, eq=False)
 class FollowedPartition:
     """A partition in one session.
@@ -55,6 +66,7 @@ class FollowedPartition:
         checked: the number of the last survey after which a Fetch has confirmed the position's epoch.
         stable_end: the last stable offset, as of the last Fetch.
         stood_at: the offset at which a Fetch got nothing, although the partition had more.
+        refused_at: the offset that the leader last reported as out of range.
         served: the number of the last Fetch that had records for it.
         replaced_from: the first offset that Kafka has lost. The next commit ends with the lost records.
         repair: the damaged offsets that are left to copy again, once no other base is open. ``repairs`` are all that
@@ -72,6 +84,7 @@ class FollowedPartition:
     checked: int = 0
     stable_end: int = -1
     stood_at: int | None = None
+    refused_at: int | None = None
     served: int = 0
     replaced_from: int | None = None
     repair: Repair | None = None
@@ -132,6 +145,7 @@ class PendingPoint:
         groups: the groups' offsets in all of Kafka's topics, and ``streams_metadata`` what was committed with them.
         stable_ends: of the partitions that end before an open transaction, below their high watermarks.
         left_out: the ids of new topics that aren't waited for.
+        lacks_purged: it is kept although one of its groups has yet to read records that were purged.
         frozen: the partitions whose tails are being copied, or have been. They stay at their ``stable_ends``.
         tail: the chunks of these tails, if ``has_tried_tail`` and that has succeeded.
     """
@@ -145,6 +159,7 @@ class PendingPoint:
     stable_ends: dict[PartitionId, int] = field(default_factory=dict)
     left_out: set[str] = field(default_factory=set)
     frozen: frozenset[PartitionId] = frozenset()
+    lacks_purged: bool = False
     has_tried_tail: bool = False
     tail: Sequence[Chunk] | None = None
 
@@ -178,6 +193,7 @@ class WriterProgress:
         self._names = dict(head.names)
         self._compacted = dict(head.compacted)
         self._unread: set[PartitionId] = set()
+        self._dropped_for_purges = 0
         for place, position in head.positions.items():
             self._follow(place, position)
             if (known := repairs.get(place)) is not None:
@@ -188,8 +204,11 @@ class WriterProgress:
         begun = (partition for partition in self.partitions.values() if partition.repairs)
         return {partition.place: RepairProgress(partition.repair, tuple(partition.repairs)) for partition in begun}
 
-    def take_survey(self, topics: WriterTopics, survey: WriterSurvey, *, with_point: bool) -> None:
-        """Take up new partitions, leave those of other topics, and note what Kafka has deleted."""
+    def take_survey(self, topics: WriterTopics, survey: WriterSurvey, *, with_point: bool) -> list[PurgedRun]:
+        """Take up new partitions, leave those of other topics, and note what Kafka has deleted.
+
+        The positions have passed the returned runs, so add those to the packs before anything is committed.
+        """
         lasting = {place: text for place, text in self._problems.items() if place == RESTORE_POINTS and not with_point}
         self.topics, self._problems = topics, lasting | survey.problems
         self._names |= topics.names
@@ -201,8 +220,9 @@ class WriterProgress:
                 if place.topic_id not in topics.others and partition.seen is not None:
                     self._note_gap(place, partition.position.offset, partition.seen.end, GapCause.EXPIRED)
         self._take_up(survey)
+        purged, undecided = self._pass_purged(survey)
         for place, seen in survey.partitions.items():
-            self._update(self.partitions[place], seen, survey.time_ms)
+            self._update(self.partitions[place], seen, survey.time_ms, keeps_position=place in undecided)
         if writer_full_copy_decisions.is_base_round_due(self._base_ms, survey.time_ms, self._keep_seconds):
             self._base_ms = survey.time_ms
             for partition in self.partitions.values():
@@ -215,6 +235,43 @@ class WriterProgress:
             self.pending = PendingPoint(
                 survey.point, self.surveys, survey.partitions, places, survey.groups, survey.streams_metadata
             )
+        return purged
+
+    def _pass_purged(self, survey: WriterSurvey) -> tuple[list[PurgedRun], set[PartitionId]]:
+        """Move past deleted records that were processed. Also return the partitions that have to wait for that."""
+        day = writer_full_copy_decisions.format_key_day(survey.time_ms)
+        key_ids = writer_full_copy_decisions.choose_keys(self.topics.keys, day) if survey.processed else {}
+        purged: list[PurgedRun] = []
+        undecided: set[PartitionId] = set()
+        for place, processed in survey.processed.items():
+            partition = self.partitions[place]
+            if processed is None or place.topic_id not in key_ids:
+                undecided.add(place)
+            elif partition.replaced_from is None:
+                first = partition.position.offset
+                end = self._settle_pending_point(partition, min(processed, survey.partitions[place].start))
+                if first < end:
+                    purged.append(PurgedRun(place, BatchRun(first, end), key_ids[place.topic_id]))
+                    partition.move_to(partition.position._replace(offset=end, epoch=UNKNOWN))
+                    partition.stable_end = -1
+        return purged, undecided
+
+    def _settle_pending_point(self, partition: FollowedPartition, purged_end: int) -> int:
+        """Drop the pending point if its group has yet to read purged records. Return the offset where a gap starts."""
+        pending, place = self.pending, partition.place
+        if pending is None or place not in pending.partitions or place.topic_id in pending.left_out:
+            return purged_end
+        needed = partition.position.offset
+        if place not in pending.stable_ends:  # otherwise the point's tail starts at the position
+            needed = max(needed, find_owner_offset(pending.groups, partition.name.topic, place))
+        if needed >= min(purged_end, pending.partitions[place].end):
+            return purged_end
+        if self._dropped_for_purges >= MOST_DROPPED_POINTS:
+            pending.lacks_purged = True
+            return needed
+        self._dropped_for_purges += 1
+        self.pending = None
+        return purged_end
 
     def _take_up(self, survey: WriterSurvey) -> None:
         """Begin at offset 0 if the archive was to have all of a partition, and otherwise where Kafka's log begins."""
@@ -237,7 +294,9 @@ class WriterProgress:
         name = TopicPartition(self._names[place.topic_id], place.partition)
         self.partitions[place] = FollowedPartition(place, name, position, LeaderEpochs(position.offset, position.epoch))
 
-    def _update(self, partition: FollowedPartition, seen: SurveyedPartition, time_ms: int) -> None:
+    def _update(
+        self, partition: FollowedPartition, seen: SurveyedPartition, time_ms: int, *, keeps_position: bool
+    ) -> None:
         position, is_first = partition.position, partition.seen is None
         partition.seen, partition.readable = seen, partition.replaced_from is None
         if not partition.readable:
@@ -249,7 +308,7 @@ class WriterProgress:
         ):
             position = partition.position = writer_full_copy_decisions.restart_base(position)
             partition.repair, partition.repairs = None, []
-        if seen.start > position.offset:
+        if seen.start > position.offset and not keeps_position:
             self._note_gap(partition.place, position.offset, seen.start, GapCause.EXPIRED)
             partition.move_to(position._replace(offset=seen.start, epoch=UNKNOWN))
         self._skip_deleted_base(partition)
@@ -395,6 +454,8 @@ class WriterProgress:
             if point is not None and pending.tail is not None:
                 point = add_tail(point, pending.point, pending.tail)
             self.pending = None
+            if not pending.lacks_purged:
+                self._dropped_for_purges = 0
         gaps, self._gaps = self._gaps, []
         stuck = {
             place: partition.problem for place, partition in self.partitions.items() if partition.problem

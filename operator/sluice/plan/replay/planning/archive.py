@@ -10,6 +10,7 @@ from sluice.api.choices import OnExpired
 from sluice.api.objects import Key
 from sluice.api.replay import ReplayJobSpec
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId
+from sluice.plan.archive.purged_records import warn_of_purged_records
 from sluice.plan.replay.planning.plan_input import (
     Incarnation,
     PlanInput,
@@ -144,7 +145,8 @@ def list_archive_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput,
     """Warnings about the parts of a range that a replay from an archive doesn't copy."""
     if (archived := observed.archived) is None:
         return []
-    name, messages = observed.source.name, []
+    name = observed.source.name
+    messages = warn_of_purged_records(name)
     if missing := _cut_gaps(archived.gaps, ranges, GapCause.EXPIRED):
         messages.append(
             f"{ARCHIVE_LACKS} {_describe_gaps(missing)}. These offsets are skipped, and counted in progress.expired"
