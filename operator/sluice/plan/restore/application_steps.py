@@ -36,8 +36,8 @@ def list_application_steps(point: RestorePoint, *, is_switchover: bool = False) 
         if not is_switchover:
             message += (
                 ". After a failover or a restore, a source connector such as Debezium skips changes without an error,"
-                " unless its database has kept them. Stop the connector, delete its offsets, empty its target, and"
-                " resume it to take a new snapshot"
+                " unless its database has kept them. If it hasn't, stop the connector, delete its offsets, empty its"
+                " target, and resume it to take a new snapshot"
             )
         steps.append(_make_step(ApplicationType.KAFKA_CONNECT, topics, message))
     return [*steps, ApplicationStep(type=ApplicationType.CHECKPOINTS, message=_CHECKPOINTS)]
