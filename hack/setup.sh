@@ -299,7 +299,14 @@ case "${1:-all}" in
         [ $manager != apt ] || [ -d /usr/share/doc/fonts-jetbrains-mono ] || lacks "the font JetBrains Mono" fonts-jetbrains-mono "" ""
         install_missing
         ;;
+    postgresql)
+        # Debian keeps the server's programs off PATH.
+        has pgbench && { has initdb || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1; } ||
+            lacks PostgreSQL postgresql "postgresql-server postgresql-contrib" postgresql
+        for program in curl jq; do has $program || lacks $program $program $program $program; done
+        install_missing
+        ;;
     all) check_programs; check_python; install_missing; make_venv ;;
     demo) check_programs demo; check_python; install_missing; make_venv ;;
-    *) echo "usage: hack/setup.sh [python|packages|peers|node|browser|fonts|demo]" >&2; exit 2 ;;
+    *) echo "usage: hack/setup.sh [python|packages|peers|node|browser|fonts|postgresql|demo]" >&2; exit 2 ;;
 esac

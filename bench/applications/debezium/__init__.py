@@ -1,0 +1,1 @@
+"""Kafka Connect, which copies a changing table with Debezium."""

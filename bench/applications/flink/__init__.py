@@ -1,0 +1,1 @@
+"""A Flink job with keyed state and an exactly-once sink."""
