@@ -15,6 +15,8 @@ from typing import Any, Final
 from confluent_kafka import Producer
 
 from bench.applications.application import Application, Recovery
+from bench.applications.debezium.application import Debezium
+from bench.applications.flink.application import Flink
 from bench.applications.recoveries import RECOVERIES, open_regions_for, wait_for_objects, wait_until_protected
 from bench.applications.results import count_gaps
 from bench.applications.streams import KafkaStreams
@@ -35,6 +37,8 @@ ROUNDS: Final = (1, 2, 3)
 APPLICATIONS: Final = {
     "streams": Participant(KafkaStreams, rounds=(1, 3)),
     "streams-protocol": Participant(partial(KafkaStreams, protocol="streams"), rounds=(2,)),
+    "debezium": Participant(Debezium, rounds=ROUNDS),
+    "flink": Participant(Flink, rounds=(2,)),
 }
 _WITH_OPEN_TRANSACTION: Final = 3
 _UNRELATED: Final = f"{USER}-unrelated"

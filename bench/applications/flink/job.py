@@ -11,7 +11,7 @@ from typing import Any, Final
 from urllib.request import Request, urlopen
 
 from bench.applications.guide_settings import read_guide_settings
-from e2e.support.waiting import PATIENCE
+from e2e.support.waiting import PATIENCE, wait_until
 from hack.cache import cached_state
 from hack.jars import resolved
 from sluice.versions import DEFAULT_KAFKA_VERSION
@@ -73,13 +73,21 @@ class FlinkJob:
 
     def stop_with_savepoint(self) -> Path:
         """Stop the job as ``flink stop`` does, and return the savepoint."""
-        earlier = set(self._savepoints.glob("*"))
         (job,) = self._request("/jobs")["jobs"]
-        self._request(f"/jobs/{job['id']}/stop", {"targetDirectory": self._savepoints.as_uri(), "drain": False})
-        if self.process.wait(PATIENCE) != 0:
-            raise RuntimeError(f"Flink didn't stop with a savepoint:\n{self.process.tail()}")
-        (savepoint,) = set(self._savepoints.glob("*")) - earlier
-        return savepoint
+        options = {"targetDirectory": self._savepoints.as_uri(), "drain": False}
+        request_id = self._request(f"/jobs/{job['id']}/stop", options)["request-id"]
+        outcome: dict[str, Any] = {}
+
+        def has_ended() -> bool:
+            # Flink shuts down as soon as it has reported the outcome, so this can't be asked again.
+            outcome.update(self._request(f"/jobs/{job['id']}/savepoints/{request_id}").get("operation") or {})
+            return bool(outcome)
+
+        wait_until(has_ended, "Flink has taken a savepoint", every=1)
+        if "location" not in outcome:
+            raise RuntimeError(f"Flink didn't stop with a savepoint: {outcome}")
+        self.process.kill()
+        return self._savepoints / Path(outcome["location"]).name
 
     def _request(self, path: str, body: Mapping[str, object] | None = None) -> Any:
         data = None if body is None else json.dumps(body).encode()
