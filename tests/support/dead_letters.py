@@ -7,6 +7,7 @@ KINDS = {
     "Spring": "Spring",
     "SmallRye": "SmallRye",
     "Sluice": "Sluice",
+    "Streams": "Streams",
     "pointers": "ShareGroup",
     "copies": "ShareGroup",
 }
@@ -27,13 +28,14 @@ def write_dead_letter(kind, topic, partition, record, reason="shop.NoStock"):
     }
     prefix, values = {
         "Connect": ("__connect.errors.", place | {"exception.class.name": reason}),
+        "Streams": ("__streams.errors.", place | {"exception": reason}),
         "Spring": ("kafka_dlt-", packed | {"exception-fqcn": reason}),
         "SmallRye": ("dead-letter-", place | {"exception-class-name": reason}),
         "Sluice": ("sluice-dead-letter-", {"reason": reason, "source": f"{topic}/{partition}/{record.offset}"}),
     }[kind]
     added = _name_headers(prefix, values)
     headers = (*added, *record.headers) if kind == "SmallRye" else (*record.headers, *added)
-    return record.key, record.value, headers, record.timestamp if kind in ("Connect", "Sluice") else None
+    return record.key, record.value, headers, record.timestamp if kind in ("Connect", "Sluice", "Streams") else None
 
 
 def _name_headers(prefix, values):

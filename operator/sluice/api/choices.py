@@ -91,6 +91,7 @@ class DeadLetterFormat(StrEnum):
     SLUICE = "Sluice"
     SHARE_GROUP = "ShareGroup"
     SMALL_RYE = "SmallRye"
+    STREAMS = "Streams"
 
 
 class Role(StrEnum):

@@ -30,8 +30,8 @@ class MembershipStatus(Model):
     protocol: str = Field(description="The group's protocol: `classic`, `consumer`, `share` or `streams`.")
     count: int | None = Field(
         default=None,
-        description="Number of members. Present for the protocols `classic` and `consumer`, and for share groups that "
-        "have members.",
+        description="Number of members. Missing for an empty share group, and for a share or streams group whose "
+        "topics Sluice isn't allowed to describe.",
     )
     members: list[MemberStatus] = Field(default_factory=list, description="The first 100 members.")
     time: Timestamp = Field(description="When Sluice recorded this state.")

@@ -43,7 +43,7 @@ _OBJECTS: Final = {
 _WORDS: Final = {
     "--from": ("Earliest",),
     "--to": ("Latest",),
-    "--redrive": ("Connect", "Spring", "Sluice", "ShareGroup", "SmallRye"),
+    "--redrive": ("Connect", "Spring", "Sluice", "ShareGroup", "SmallRye", "Streams"),
     "--schema": ("Keep", "Translate", "Migrate"),
     "--on-invalid": ("Fail", "Skip"),
 }

@@ -21,7 +21,7 @@ from sluice.browse.user_secret_access import locate_cluster
 from sluice.cli.kubernetes import current_namespace, get_resource, with_kubernetes
 from sluice.cli.replay.create import ReplayFlags, replay_manifest, run_create
 from sluice.cli.replay.plan_output import describe_after_phase, list_plan_warnings, print_plan
-from sluice.cli.replay.prompts import plan_dry_run, print_warnings
+from sluice.cli.replay.prompts import asks_about_skips, plan_dry_run, print_warnings
 from sluice.cli.replay.watch import is_finished_dry_run, run_watch
 from sluice.cli.usage_errors_and_suggestions import (
     describe_bad_name,
@@ -145,10 +145,12 @@ def run_group_replay(
             typer.echo(f"  {look}", err=True)
     if request.dry_run:
         return print_plan(trial) if is_finished_dry_run(trial) else 1
-    if dead_letter_topic is not None:  # a Rewind's question has its warnings, and so has its last message
+    if dead_letter_topic is not None:
         repeats = find_repeats(trial.status.plan) if trial.status.plan else []
         warnings = list_plan_warnings(trial) + warn_of_other_targets(trial.spec)
         print_warnings(warning for warning in dict.fromkeys(warnings) if warning not in repeats)
+    elif yes or not asks_about_skips(trial):  # that question includes the warnings
+        print_warnings(list_plan_warnings(trial))
     if dead_letter_topic and not yes and is_interactive() and not typer.confirm("Send them back?", err=True):
         return 1
     if code := run_create(request, None, namespace, context, yes=yes, has_warned=True):

@@ -238,6 +238,8 @@ def _format_tables(status: ConsumerGroupStatus, *, with_stuck: bool = True) -> I
             (part.topic, part.partition): format_duration((report.time - part.since).total_seconds())
             for part in status.stuck
         }
+        are_hidden = (peers := status.membership) is not None and peers.count is None and peers.state != "Empty"
+        nobody = None if are_hidden else "none"
         yield format_table(
             ("PARTITION", "COMMITTED", "END", "RECORDS", "AGE", "MEMBER", "STUCK" if with_stuck else ""),
             (
@@ -247,7 +249,7 @@ def _format_tables(status: ConsumerGroupStatus, *, with_stuck: bool = True) -> I
                     part.end,
                     part.records,
                     None if part.seconds is None else format_duration(part.seconds),
-                    "none" if part.client_id is None else part.client_id,
+                    nobody if part.client_id is None else part.client_id,
                     stuck.get((part.topic, part.partition), ""),
                 )
                 for part in report.partitions

@@ -42,6 +42,7 @@ READS: Final[dict[int, str]] = {
     69: "ConsumerGroupDescribe",
     75: "DescribeTopicPartitions",
     77: "ShareGroupDescribe",
+    89: "StreamsGroupDescribe",
     90: "DescribeShareGroupOffsets",
 }
 """Requests that change nothing, by their keys in Kafka's protocol."""

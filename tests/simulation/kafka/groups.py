@@ -29,7 +29,7 @@ class Member:
 
 @dataclass
 class Group:
-    """``type`` is classic, consumer or share. ``protocol_type`` is empty until a member has joined."""
+    """``type`` is classic, consumer, share or streams. ``protocol_type`` is empty until a member has joined."""
 
     id: str
     type: str = "classic"
@@ -61,7 +61,7 @@ class GroupActs:
         joined = self.groups.setdefault(group, Group(group, type))
         if joined.type != type and (joined.members or "share" in (joined.type, type)):
             raise RefusalError("INCONSISTENT_GROUP_PROTOCOL")
-        joined.type, joined.protocol_type = type, "share" if type == "share" else "consumer"
+        joined.type, joined.protocol_type = type, type if type in ("share", "streams") else "consumer"
         member = member or f"{client_id}-{self.random.getrandbits(32):08x}"
         before = tuple(joined.members)
         topics = (topics,) if isinstance(topics, str) else tuple(topics)

@@ -146,6 +146,14 @@ def test_the_plan_of_a_rewind_that_waits_does_not_advise_waiting(shop: Shop) -> 
     assert _STOP_THEM in run("group rewind billing --to 1h --dry-run --wait 0").stdout
 
 
+@pytest.mark.parametrize("flags", ["--to Earliest", "--to 1h", "--to 1h --yes"])
+def test_a_rewind_warns_of_state_stores_before_it_is_created(shop: Shop, flags: str) -> None:
+    plan = {"hash": "h", "plannedAt": "2026-11-24T00:00:00Z", "moved": 1, "backward": 5, "forward": 0}
+    shop.of_dry_run = {"phase": "Planned", "rewind": {**plan, "warnings": ["it doesn't reset state stores"]}}
+    before, _ = run(f"group rewind billing {flags}").output.split(": created")
+    assert before.count("warning: it doesn't reset state stores") == 1
+
+
 def test_a_printed_command_goes_to_the_same_kubernetes(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KUBECONFIG", "production")
     said = run("group redrive billing --dry-run --context eu --kubeconfig 'my staging'").stderr

@@ -44,7 +44,8 @@ class RecordPrinter:
         ]
         if failure := record.failure:
             place = ":".join(str(number) for number in (failure.partition, failure.offset) if number is not None)
-            fields.append(f"from={self._cut(quote_word(failure.topic), _LONGEST_HEADER)}/{place}")
+            if failure.topic is not None:
+                fields.append(f"from={self._cut(quote_word(failure.topic), _LONGEST_HEADER)}/{place}")
             fields += [f"reason={self._cut(quote_text(failure.reason), _LONGEST_HEADER)}"] if failure.reason else []
         headers = [
             self._cut(f"{quote_word(name)}={format_part(part)}", _LONGEST_HEADER)

@@ -83,9 +83,9 @@ class _DeadLetterDecoder:
 
     async def decode(self, record: RawRecord) -> DecodedRecord:
         decoded, kube, place = self._own.decode(record), self._to.kube, self._to.place
-        if self._has_schema or decoded.failure is None or kube is None or place is None:
+        origin = decoded.failure.topic if decoded.failure else None
+        if self._has_schema or origin is None or kube is None or place is None:
             return decoded
-        origin = decoded.failure.topic
         if origin not in self._origins and len(self._origins) < _MOST_ORIGINS and _TOPIC_NAME.fullmatch(origin):
             from sluice.browse.user_secret_access import locate_topic
 

@@ -191,7 +191,7 @@ def create(
             metavar="FORMAT",
             help=(
                 "Send dead letters back to the topics that they came from. FORMAT is the format of their headers: "
-                "Connect, Spring, Sluice, ShareGroup or SmallRye."
+                "Connect, Spring, Sluice, ShareGroup, SmallRye or Streams."
             ),
         ),
     ] = None,

@@ -169,6 +169,11 @@ def confirm_empty_flags(flags: Sequence[str], *, asks: bool) -> bool:
     return not (flags and asks and is_interactive()) or typer.confirm("Continue without this filter?", err=True)
 
 
+def asks_about_skips(trial: ReplayJob) -> bool:
+    """Whether `may_create` will show the plan of this dry run, and ask before records are skipped."""
+    return _may_skip_records(trial.spec.manifest()) and _is_skipping(trial)
+
+
 def _may_skip_records(spec: Mapping[str, Any]) -> bool:
     """Whether this is a Rewind that may move positions ahead, past records that nobody has read."""
     rewind = spec.get("rewind")

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Final, NamedTuple
 
-from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.objects import Key
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.runtime.bulk import call_each
@@ -145,7 +145,7 @@ class LagMeter:
         self,
         admin: KafkaAdmin,
         cache: ScanCache,
-        groups: Sequence[ConsumerGroup],
+        topics: Mapping[Key, Sequence[str]],
         committed: Mapping[Key, Mapping[TopicPartition, int]],
         now: datetime,
         *,
@@ -156,17 +156,18 @@ class LagMeter:
 
         Args:
             cache: the cluster's topics, which are read again if a leader has changed.
+            topics: for each group, the topics in which to measure its lag.
             committed: the offsets from which their lag counts.
             now: time at which these were read. Ages are as of then, because the groups may have moved on since.
             regular: whether this is the scan that comes every 15 seconds.
             whole: whether these are all groups of the cluster.
         """
         now_ms = int(now.timestamp() * 1000)
-        names = {name for group in groups for name in group.spec.topics}
+        names = {name for of_group in topics.values() for name in of_group}
         rows = {name: self._prepare_partitions(name, cache) for name in names}
-        async for group in iterate_cooperatively(groups):
-            offsets = committed[group.key]
-            for name in group.spec.topics:
+        async for key, of_group in iterate_cooperatively(topics.items()):
+            offsets = committed[key]
+            for name in of_group:
                 for place, partition in rows[name]:
                     partition.positions.add(offsets.get(place))
         partitions = {place: partition for name in sorted(rows) for place, partition in rows[name]}
@@ -186,8 +187,8 @@ class LagMeter:
             self._partitions = partitions
         places = {name: partitions_of([name], cache.topics) for name in rows}
         return ends, {
-            group.key: _group_lags(group, places, committed[group.key], at)
-            async for group in iterate_cooperatively(groups)
+            key: _group_lags(of_group, places, committed[key], at)
+            async for key, of_group in iterate_cooperatively(topics.items())
         }
 
     def _now_ms(self) -> int:
@@ -326,13 +327,11 @@ class LagMeter:
 
 
 def _group_lags(
-    group: ConsumerGroup,
+    topics: Sequence[str],
     places: Mapping[str, Sequence[TopicPartition]],
     committed: Mapping[TopicPartition, int],
     at: Mapping[TopicPartition, Mapping[int | None, Lag]],
 ) -> Lags:
     return {
-        place: at[place][committed.get(place)] if place in at else UNKNOWN
-        for name in group.spec.topics
-        for place in places[name]
+        place: at[place][committed.get(place)] if place in at else UNKNOWN for name in topics for place in places[name]
     }

@@ -32,7 +32,8 @@ class ObjectiveStep(GroupStep):
         metrics, reports = self._context.metrics, {}
         async for observed in iterate_cooperatively(scan.groups):
             key, labels = observed.key, metric_labels(observed)
-            places, lags = tuple(observed.lags), observed.lags.values()
+            by_place = observed.all_lags
+            places, lags = tuple(by_place), by_place.values()
             metrics.set_bulk(key, metrics.group_lag_records, labels, places, [lag.records for lag in lags])
             metrics.set_bulk(key, metrics.group_lag_seconds, labels, places, [lag.seconds for lag in lags])
             if observed.verdict is not None:
@@ -134,4 +135,4 @@ def _answer(scan: GroupScan, observed: ObservedGroup) -> LagReport | None:
         return group.status.lag_report
     members = () if observed.membership is None else observed.membership.members
     request = group.annotations[REPORT_ANNOTATION]
-    return lag_report(request, scan.now, observed.lags, observed.committed, scan.ends, members)
+    return lag_report(request, scan.now, observed.all_lags, observed.committed, scan.ends, members)

@@ -61,7 +61,7 @@ class MembersStep(GroupStep):
             memory = self._memories[group.key] = _LastMembersScan(group.uid, scan.now, waits)
         active = observed.membership is not None and not observed.membership.empty
         attended = (scan.now - memory.at).total_seconds() if active else 0.0
-        memory.waits = update_stalls(memory.waits, observed.lags, observed.committed, scan.ends, scan.now, attended)
+        memory.waits = update_stalls(memory.waits, observed.all_lags, observed.committed, scan.ends, scan.now, attended)
         memory.at = scan.now
         stuck = find_stuck_partitions(memory.waits, scan.ends)
         fields = {"membership": _membership(observed, memory, scan.now), "stuck": stuck}

@@ -20,8 +20,9 @@ from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import ResultsByKey
-from sluice.plan.group.lag import Lags, PartitionEnds, assess_group_lag, count_uncommitted
+from sluice.plan.group.lag import Lag, Lags, PartitionEnds, assess_group_lag, count_uncommitted
 from sluice.plan.group.members import DEAD
+from sluice.plan.group.repartition_lag import correct_repartition_lags, list_repartition_topics
 from sluice.plan.group.start_positions import group_id, partitions_of, read_started_topics
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.read_only import is_read_only
@@ -42,6 +43,7 @@ class _LastScan(NamedTuple):
     group: ConsumerGroup
     at: float
     positions: int
+    repartitions: tuple[str, ...]
 
 
 @dataclass
@@ -118,14 +120,22 @@ class GroupScanner:
         for key in {*errors, *(key for key in absent if now.timestamp() - memory.last_scans[key].at > ABSENT_SECONDS)}:
             memory.last_scans.pop(key, None)
         groups = [group for group in groups if group.key not in errors]
-        for group in groups:
-            memory.last_scans[group.key] = _LastScan(group, now.timestamp(), len(committed.found[group_id(group)]))
-        whole = len(groups) == len(memory.last_scans)
         positions = {group.key: committed.found[group_id(group)] for group in groups}
+        repartitions = await _read_repartitions(admin, known, groups, positions)
+        for group in groups:
+            key = group.key
+            memory.last_scans[key] = _LastScan(group, now.timestamp(), len(positions[key]), repartitions[key])
+        whole = len(groups) == len(memory.last_scans)
         counted = positions | {
             key: {**at, **positions[key]} for key, at in memory.assigned_at.items() if key in positions
         }
-        ends, lags = await memory.meter.measure(admin, known, groups, counted, now, regular=regular, whole=whole)
+        measured = {group.key: (*group.spec.topics, *repartitions[group.key]) for group in groups}
+        ends, lags = await memory.meter.measure(admin, known, measured, counted, now, regular=regular, whole=whole)
+        internal = {
+            key: _split_off_repartitions(lags[key], names, positions[key], ends, known)
+            for key, names in repartitions.items()
+            if names
+        }
         errors = _find_errors(groups, known, committed) | errors
         scan.observed = {
             group.key: ObservedGroup(
@@ -133,10 +143,13 @@ class GroupScanner:
                 group_id(group),
                 positions[group.key],
                 own := _own_lags(memory, group, lags[group.key], positions[group.key], ends),
-                assess_group_lag(group, own, known.topics, now.timestamp() - memory.since),
+                assess_group_lag(
+                    group, {**own, **internal.get(group.key, {})}, known.topics, now.timestamp() - memory.since
+                ),
                 known.memberships.get(group_id(group)),
                 protected.findings.get(group.key),
                 absent=group.key in dead or known.memberships.get(group_id(group)) is DEAD,
+                repartition_lags=internal.get(group.key, {}),
             )
             async for group in iterate_cooperatively(groups)
             if group.key not in errors
@@ -145,6 +158,33 @@ class GroupScanner:
         scan.topics, scan.ends, scan.withheld = dict(known.topics), ends, starts.withheld
         scan.resources = [group for group in groups if group.key not in errors]
         return errors | await check_positions(self._context, scan, now.timestamp() - memory.since)
+
+
+async def _read_repartitions(
+    admin: KafkaAdmin, known: ScanCache, groups: Sequence[ConsumerGroup], positions: Mapping[Key, Committed]
+) -> dict[Key, tuple[str, ...]]:
+    """Find each group's repartition topics, and describe the new ones."""
+    found = {
+        group.key: list_repartition_topics(
+            group_id(group), group.spec.topics, positions[group.key], known.memberships.get(group_id(group))
+        )
+        async for group in iterate_cooperatively(groups)
+    }
+    names = {name for of_group in found.values() for name in of_group}
+    await known.read_topics(admin, names.difference(known.topics, known.topic_errors))
+    return found
+
+
+def _split_off_repartitions(
+    lags: dict[TopicPartition, Lag],
+    names: Sequence[str],
+    committed: Committed,
+    ends: Mapping[TopicPartition, PartitionEnds],
+    known: ScanCache,
+) -> Lags:
+    """Remove the partitions of these repartition topics from a group's ``lags``, and return their lag."""
+    measured = {place: lags.pop(place) for place in list(lags) if place.topic in names}
+    return correct_repartition_lags(measured, committed, ends, known.topic_errors.keys() & names)
 
 
 def _own_lags(
@@ -186,13 +226,19 @@ async def _read_surroundings(
     with_news = [group for group in groups if not is_regular(group)]
     if len(with_news) < len(groups):
         everybody = [last.group for last in memory.last_scans.values()]
-        topics = _topics_of(everybody)
+        topics = _list_measured_topics(memory, everybody)
         ids = {group_id(group) for group in everybody}
         known.forget((known.topics.keys() | known.topic_errors.keys()) - topics, known.memberships.keys() - ids)
         await known.take_turn(admin, topics, ids, now)
     if with_news:
-        await known.read(admin, _topics_of(with_news), [group_id(group) for group in with_news], now)
+        await known.read(admin, _list_measured_topics(memory, with_news), [group_id(group) for group in with_news], now)
     return len(with_news) < len(groups)
+
+
+def _list_measured_topics(memory: _ClusterScanState, groups: Sequence[ConsumerGroup]) -> set[str]:
+    """The groups' own topics, and the repartition topics that their last scans found."""
+    scans = (memory.last_scans[group.key] for group in groups if group.key in memory.last_scans)
+    return _topics_of(groups).union(name for last in scans for name in last.repartitions)
 
 
 def _topics_of(groups: Sequence[ConsumerGroup]) -> set[str]:

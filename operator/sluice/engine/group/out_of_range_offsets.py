@@ -23,6 +23,7 @@ from sluice.plan.group.lost_offsets import OffsetFinding, add_former_topic_ids
 from sluice.plan.group.offset_notices import new_notice
 from sluice.plan.group.snapshot import Positions
 from sluice.plan.group.start_positions import read_started_topics
+from sluice.plan.streams_applications import is_repartition_of
 
 logger = logging.getLogger(__name__)
 
@@ -42,7 +43,7 @@ def _needs_check(scan: GroupScan, observed: ObservedGroup) -> bool:
     status = observed.group.status
     return (
         observed.finding is not None
-        or not observed.committed.keys() <= observed.lags.keys()
+        or not observed.committed.keys() <= observed.all_lags.keys()
         or not all(lag.in_range for lag in observed.lags.values())
         or any(
             status.topic_ids.get(name, status.unstarted_topic_ids.get(name, topic.id)) != topic.id
@@ -78,7 +79,8 @@ async def _check(context: Context, scan: GroupScan, observed: ObservedGroup, wat
         group.spec, scan.topics, history, observed.committed, scan.ends, members=members
     )
     await notify(Reason.START_NOT_SET, unset)
-    if others := sorted({place.topic for place in observed.committed} - {MARK.topic, *group.spec.topics}):
+    unlisted = {place.topic for place in observed.committed} - {MARK.topic, *group.spec.topics}
+    if others := sorted(name for name in unlisted if not is_repartition_of(observed.id, name)):
         await notify(Reason.TOPICS_NOT_LISTED, offset_notices.describe_unlisted_topics(others))
     return observed
 
@@ -137,5 +139,5 @@ async def _keep_in_range(context: Context, scan: GroupScan, observed: ObservedGr
     if is_recorded:
         await record_notice(context, group, notice)
     lags = {**observed.lags, **{place: observed.lags[place]._replace(in_range=True) for place in starts}}
-    verdict = assess_group_lag(group, lags, scan.topics, watched)
+    verdict = assess_group_lag(group, {**lags, **observed.repartition_lags}, scan.topics, watched)
     return replace(observed, committed={**observed.committed, **starts}, lags=lags, verdict=verdict)

@@ -32,6 +32,7 @@ class ObservedGroup:
         membership: state and members, up to a minute old; None if Kafka didn't tell. Ask again before acting on it.
         finding: offsets that have vanished; only for a group with ``spec.snapshots`` that lacked some offset.
         absent: whether the group didn't exist when the scan began, before any start position was committed.
+        repartition_lags: lag in the repartition topics of Kafka Streams that aren't in ``spec.topics``.
     """
 
     group: ConsumerGroup
@@ -42,6 +43,12 @@ class ObservedGroup:
     membership: Membership | None
     finding: OffsetFinding | None = None
     absent: bool = False
+    repartition_lags: Mapping[TopicPartition, Lag] = field(default_factory=dict)
+
+    @property
+    def all_lags(self) -> Mapping[TopicPartition, Lag]:
+        """The lag to report. Steps that act on offsets or on producers use only ``lags``."""
+        return {**self.lags, **self.repartition_lags} if self.repartition_lags else self.lags
 
     @property
     def key(self) -> Key:
@@ -59,7 +66,7 @@ class GroupScan(ClusterScan[ConsumerGroup]):
         cluster_id: Kafka's cluster id.
         read_only: whether Sluice must not write to the cluster.
         now: time at which the committed offsets were read.
-        topics: the groups' ``spec.topics`` that exist, up to a minute old.
+        topics: the groups' ``spec.topics`` and repartition topics that exist, up to a minute old.
         ends: first and end offsets of their partitions, where the leader answered.
         withheld: numbers of partitions that get no start position, because the cluster is read-only.
     """

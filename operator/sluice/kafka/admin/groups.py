@@ -37,6 +37,7 @@ from sluice.kafka.protocol_messages import (
     ConsumerGroupDescribeRequest,
     DescribeShareGroupOffsetsRequest,
     ShareGroupDescribeRequest,
+    StreamsGroupDescribeRequest,
 )
 from sluice.plan.group.members import CLASSIC, CONSUMER, AssignedMember, Membership
 from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicPartition, shared_partition
@@ -140,8 +141,12 @@ class GroupAdmin(TopicAdmin):
         }
 
     async def group_members(self, group: GroupDescription) -> tuple[GroupMember, ...]:
-        """Members of the described group. Members of share and streams groups can't be listed."""
+        """Members of the described group. Empty for share groups, and for streams groups with hidden topics."""
         name = group.group_id
+        if group.protocol_type == STREAMS and not group.empty:
+            membership = (await self.each_membership([name], STREAMS)).all().get(name)
+            members = membership.members if membership else ()
+            return tuple(GroupMember(member.member_id, member.client_id, member.host) for member in members)
         if group.empty or (not group.members and group.protocol_type != CONSUMER):
             return ()
         request = (
@@ -321,7 +326,21 @@ class GroupAdmin(TopicAdmin):
         groups = [listed[name] for name in names if name in listed and listed[name].protocol_type != CONSUMER]
         memberships = {group.group_id: Membership(group.state, group.protocol_type) for group in groups}
         shared = [group.group_id for group in groups if group.protocol_type == SHARE]
-        return ResultsByKey(memberships | await self._share_members(coordinator, shared))
+        streams = [group.group_id for group in groups if group.protocol_type == STREAMS and not group.empty]
+        memberships |= await self._share_members(coordinator, shared)
+        memberships |= await self._streams_members(coordinator, streams)
+        return ResultsByKey(memberships)
+
+    async def _streams_members(self, coordinator: int, names: Sequence[str]) -> dict[str, Membership]:
+        """Members of a coordinator's streams groups. A group is left out if rights on its topics are missing."""
+        if not names or not await self._supports(StreamsGroupDescribeRequest):
+            return {}
+        request = StreamsGroupDescribeRequest(group_ids=list(names), include_authorized_operations=False)
+        return {
+            group.group_id: Membership(group.group_state, STREAMS, _list_streams_members(group))
+            for group in (await self.read(request, "streams groups", node=coordinator)).groups
+            if not group.error_code
+        }
 
     async def _share_members(self, coordinator: int, names: Sequence[str]) -> dict[str, Membership]:
         """Members of a coordinator's share groups. A group is left out if rights on its topics are missing."""
@@ -420,6 +439,30 @@ def _consumer_members(group: Any) -> tuple[AssignedMember, ...]:
                 shared_partition(topic.topic_name, number)
                 for topic in member.assignment.topic_partitions
                 for number in topic.partitions
+            ),
+        )
+        for member in group.members
+    )
+
+
+def _list_streams_members(group: Any) -> tuple[AssignedMember, ...]:
+    """Kafka assigns tasks. A task reads the partition of its number from each source topic of its subtopology."""
+    subtopologies = (group.topology.subtopologies if group.topology is not None else None) or ()
+    sources = {
+        part.subtopology_id: [*part.source_topics, *(topic.name for topic in part.repartition_source_topics)]
+        for part in subtopologies
+    }
+    return tuple(
+        AssignedMember(
+            member.member_id,
+            member.client_id,
+            member.client_host,
+            member.instance_id or None,
+            tuple(
+                shared_partition(topic, number)
+                for tasks in member.assignment.active_tasks
+                for topic in sources.get(tasks.subtopology_id, ())
+                for number in tasks.partitions
             ),
         )
         for member in group.members

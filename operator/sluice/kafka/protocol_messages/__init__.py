@@ -88,3 +88,11 @@ class AlterShareGroupOffsetsRequest(ApiMessage, load_json=_HERE):  # type: ignor
 
 class AlterShareGroupOffsetsResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
     """The response to `AlterShareGroupOffsetsRequest`."""
+
+
+class StreamsGroupDescribeRequest(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
+    """Groups of the newer protocol of Kafka Streams, with their members and topologies (KIP-1071)."""
+
+
+class StreamsGroupDescribeResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
+    """The response to `StreamsGroupDescribeRequest`."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -24,15 +24,26 @@ _MESSAGES: Final = (
     *(f"{prefix}{end}-message" for end in ("exception", "key-exception") for prefix in _SPRING),
     *(f"{prefix}reason" for prefix in _SMALL_RYE),
 )
-FAILURE_PREFIXES: Final = (*_ORIGINS, "kafka_dlt-", "kafka_exception-", "kafka_key-exception-", "sluice-dead-letter-")
+_STREAMS: Final = "__streams.errors."
+FAILURE_PREFIXES: Final = (
+    *_ORIGINS,
+    _STREAMS,
+    "kafka_dlt-",
+    "kafka_exception-",
+    "kafka_key-exception-",
+    "sluice-dead-letter-",
+)
 """Prefixes of the headers that describe a failure, and not the record."""
 
 
 @dataclass(frozen=True, slots=True)
 class RecordFailure:
-    """The place where a dead letter failed first, and the reason of its latest failure."""
+    """The place where a dead letter failed first, and the reason of its latest failure.
 
-    topic: str
+    ``topic`` is None if Kafka Streams failed without a record, in a punctuation.
+    """
+
+    topic: str | None
     partition: int | None
     offset: int | None
     reason: str | None
@@ -42,6 +53,8 @@ def read_failure(headers: Sequence[tuple[str, bytes | None]]) -> RecordFailure |
     """The failure that a record's headers describe; None unless they name an origin."""
     if not any(name.startswith(FAILURE_PREFIXES) for name, _ in headers):
         return None
+    if f"{_STREAMS}topic" in (last := dict(headers)):
+        return _read_streams_failure(last)
     # Clients append the headers of a further failure, but SmallRye puts them in front.
     in_order = [header for header in headers[::-1] if header[0].startswith(_SMALL_RYE)]
     in_order += [header for header in headers if not header[0].startswith(_SMALL_RYE)]
@@ -58,6 +71,22 @@ def read_failure(headers: Sequence[tuple[str, bytes | None]]) -> RecordFailure |
         return None
     partition, offset = (_read_number(number, binary=prefix.startswith(_SPRING)) for number in numbers)
     return RecordFailure(topic.decode(errors="replace"), partition, offset, reason)
+
+
+def _read_streams_failure(latest: Mapping[str, bytes | None]) -> RecordFailure:
+    """The key and value are those of the latest failure, so its place counts too."""
+
+    def read(name: str) -> bytes:
+        return latest.get(_STREAMS + name) or b""
+
+    exception, message = read("exception"), read("message")
+    parts = [exception] if exception.endswith(b": " + message) else [exception, message]
+    return RecordFailure(
+        read("topic").decode(errors="replace") or None,
+        _read_number(read("partition"), binary=False),
+        _read_number(read("offset"), binary=False),
+        b": ".join(filter(None, parts)).decode(errors="replace") or None,
+    )
 
 
 def _read_number(data: bytes, *, binary: bool) -> int | None:

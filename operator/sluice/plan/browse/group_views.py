@@ -13,6 +13,7 @@ from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView
 from sluice.plan.group.dead_letters import measure_waiting
 from sluice.plan.group.lag import UNKNOWN, BatchTime, Lag, PartitionEnds, lag_report
 from sluice.plan.group.members import CLASSIC, CONSUMER, Membership, membership_status
+from sluice.plan.group.repartition_lag import list_repartition_topics
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 
 
@@ -106,10 +107,11 @@ def is_internal_group(name: str, body: Body | None) -> bool:
 
 
 def list_group_topics(name: str, body: Body | None, facts: GroupAnswers) -> list[str]:
-    """The topics of a group's members, and those that its ConsumerGroup names; without one, those with offsets."""
+    """A group's assigned, listed and repartition topics; without a ConsumerGroup, all topics with its offsets."""
     members = facts.memberships[name].members if name in facts.memberships else ()
     named = body["spec"]["topics"] if body else [place.topic for place in facts.committed.get(name, ())]
-    return sorted({*named, *(place.topic for member in members for place in member.partitions)})
+    repartitions = list_repartition_topics(name, named, facts.committed.get(name, ()))
+    return sorted({*named, *repartitions, *(place.topic for member in members for place in member.partitions)})
 
 
 def find_letter_positions(body: Body | None, facts: GroupAnswers) -> dict[TopicPartition, int]:

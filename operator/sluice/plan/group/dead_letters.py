@@ -54,6 +54,7 @@ _NAMES: Final[Mapping[DeadLetterFormat, tuple[bytes, ...]]] = {
     DeadLetterFormat.SLUICE: (REASON_HEADER.encode(),),
     DeadLetterFormat.SHARE_GROUP: (b"__dlq.errors.message",),
     DeadLetterFormat.SMALL_RYE: (b"dead-letter-exception-class-name", b"delayed-retry-exception-class-name"),
+    DeadLetterFormat.STREAMS: (b"__streams.errors.exception",),
 }
 
 
@@ -243,6 +244,8 @@ def failure_reason(format_: DeadLetterFormat, headers: Headers) -> str:
     """
     latest = dict(headers[::-1] if format_ is DeadLetterFormat.SMALL_RYE else headers)
     value = next((found for name in _NAMES[format_] if (found := latest.get(name))), b"")
+    if format_ is DeadLetterFormat.STREAMS:
+        value = value.partition(b":")[0]  # the class may be followed by the message
     text = value[: 4 * LONGEST_REASON].decode(errors="replace")
     line = strip_record_text("".join(char if char.isprintable() else " " for char in text)).strip()
     return (line if len(line) <= LONGEST_REASON else f"{line[: LONGEST_REASON - 1]}…") or NO_REASON

@@ -8,7 +8,7 @@ from datetime import datetime
 from itertools import groupby, islice
 from typing import TYPE_CHECKING, Final
 
-from sluice.plan.kafka_types import GroupDescription, TopicPartition
+from sluice.plan.kafka_types import STREAMS, GroupDescription, TopicPartition
 
 if TYPE_CHECKING:
     from sluice.api.group_lag import MembershipStatus
@@ -41,7 +41,7 @@ class Membership:
     Attributes:
         state: Kafka's word, such as ``Stable``; ``Dead`` for a group that doesn't exist.
         protocol: ``classic``, ``consumer``, ``share``, ``streams`` or `NO_GROUP`.
-        members: listed for the protocols ``classic``, ``consumer`` and ``share``.
+        members: empty for a share or streams group whose topics Sluice may not describe.
     """
 
     state: str
@@ -68,10 +68,11 @@ def membership_status(membership: Membership, now: datetime) -> MembershipStatus
     if membership.protocol == NO_GROUP:
         return None
     members = sorted(membership.members, key=lambda m: (m.client_id, m.host, sorted(m.partitions)))
+    is_counted = membership.protocol in (CLASSIC, CONSUMER) or (membership.protocol == STREAMS and membership.empty)
     return MembershipStatus(
         state=membership.state,
         protocol=membership.protocol,
-        count=len(members) if members or membership.protocol in (CLASSIC, CONSUMER) else None,
+        count=len(members) if members or is_counted else None,
         members=[
             MemberStatus(
                 client_id=shorten_name(member.client_id),

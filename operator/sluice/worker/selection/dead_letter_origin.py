@@ -2,6 +2,7 @@
 
 A record that fails again gets further headers of the same names. The oldest headers name the origin. They come first,
 since most clients append headers, but last with SmallRye, which puts new headers before the record's existing ones.
+With Kafka Streams the latest headers count, because its dead letter has the key and value from the topic read last.
 """
 
 from __future__ import annotations
@@ -31,6 +32,8 @@ class RecordOrigin(NamedTuple):
 
 def read_origin(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header]) -> RecordOrigin | None:
     """Origin of a record with these headers; None if the origin is missing or unreadable."""
+    if format_ is DeadLetterFormat.STREAMS:
+        headers = list({header.name: header for header in headers}.values())
     oldest_first = headers[::-1] if format_ is DeadLetterFormat.SMALL_RYE else headers
     origin = _ORIGINS[format_](lambda *names: _first(data, oldest_first, names))
     if origin is None or not origin.topic or not 0 <= origin.partition <= _LARGEST_PARTITION:
@@ -71,6 +74,11 @@ class _Find(Protocol):
 
 def _of_connect(find: _Find) -> RecordOrigin | None:
     return _place(_text(find(b"__connect.errors.topic")), _digits(find(b"__connect.errors.partition")))
+
+
+def _of_streams(find: _Find) -> RecordOrigin | None:
+    """A failure in a punctuation has no topic, and the partition -1."""
+    return _place(_text(find(b"__streams.errors.topic")), _digits(find(b"__streams.errors.partition")))
 
 
 def _of_spring(find: _Find) -> RecordOrigin | None:
@@ -118,6 +126,7 @@ _ORIGINS: Final[dict[DeadLetterFormat, Callable[[_Find], RecordOrigin | None]]] 
     DeadLetterFormat.SLUICE: _of_sluice,
     DeadLetterFormat.SHARE_GROUP: _of_share_group,
     DeadLetterFormat.SMALL_RYE: _of_small_rye,
+    DeadLetterFormat.STREAMS: _of_streams,
 }
 _PREFIXES: Final[dict[DeadLetterFormat, tuple[str, ...]]] = {
     DeadLetterFormat.CONNECT: ("__connect.errors.",),
@@ -131,4 +140,5 @@ _PREFIXES: Final[dict[DeadLetterFormat, tuple[str, ...]]] = {
     DeadLetterFormat.SLUICE: ("sluice-dead-letter-",),
     DeadLetterFormat.SHARE_GROUP: ("__dlq.errors.",),
     DeadLetterFormat.SMALL_RYE: ("dead-letter-", "delayed-retry-"),
+    DeadLetterFormat.STREAMS: ("__streams.errors.",),
 }

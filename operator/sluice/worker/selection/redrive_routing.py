@@ -19,6 +19,7 @@ from sluice.kafka.records.key_hashes import find_partitions
 from sluice.plan.key_partitioning import KeyPlacement
 from sluice.plan.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, invalid_sample
+from sluice.plan.streams_applications import has_internal_name
 from sluice.schema.format_interface import Violation
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.dead_letter_origin import RecordOrigin, format_of, read_origin, read_original_time
@@ -55,6 +56,8 @@ class _Letter(NamedTuple):
     time_ms: int | None
     lack: MissingOriginal | None
     has_key: bool
+    is_without_content: bool
+    """Kafka Streams no longer had the key and value. Sending the dead letter would write an empty record."""
 
 
 class _Target(NamedTuple):
@@ -155,19 +158,21 @@ class RedriveRouting:
 
     def _letters(self, columns: RecordColumns, chosen: Ints) -> list[_Letter]:
         data, lacks = columns.data, self.originals.lacks if self.originals else {}
-        points = (columns.key_sizes < 0) & (columns.value_sizes < 0) & (self.originals is not None)
+        empty = (columns.key_sizes < 0) & (columns.value_sizes < 0)
         keyed = columns.key_sizes >= 0
         places = (
             c[chosen].tolist()
-            for c in (columns.headers_at, columns.ends, columns.counts, columns.offsets, points, keyed)
+            for c in (columns.headers_at, columns.ends, columns.counts, columns.offsets, empty, keyed)
         )
         letters = []
-        for at, end, count, offset, pointing, has_key in zip(*places, strict=True):
+        for at, end, count, offset, is_empty, has_key in zip(*places, strict=True):
             headers = read_headers(data, at, end, count)
             origin, time_ms = read_origin(self._format, data, headers), read_original_time(self._format, data, headers)
-            if pointing and origin is not None and origin.offset is None:
+            if is_empty and self.originals is not None and origin is not None and origin.offset is None:
                 origin = None
-            letters.append(_Letter(origin, count_replays(data, headers), time_ms, lacks.get(offset), has_key))
+            is_without_content = is_empty and self._format is DeadLetterFormat.STREAMS
+            replays = count_replays(data, headers)
+            letters.append(_Letter(origin, replays, time_ms, lacks.get(offset), has_key, is_without_content))
         return letters
 
     def _destination(self, letter: _Letter) -> int:
@@ -175,7 +180,7 @@ class RedriveRouting:
         origin = letter.origin
         if letter.replays >= self._rules.max_replays:
             return UnroutedReason.EXHAUSTED
-        if origin is None or origin.topic not in self._ways:
+        if origin is None or origin.topic not in self._ways or letter.is_without_content:
             return UnroutedReason.UNROUTABLE
         if letter.lack in _UNRESOLVABLE:
             return UnroutedReason.UNRESOLVABLE
@@ -220,10 +225,16 @@ class RedriveRouting:
             whose = format_of(columns.data, headers)
             other = whose is not None and whose is not self._format
             remedy = f"; they match the format {whose.value}: set redrive.format to it" if whose and other else ""
+            if whose is None and letter.is_without_content:
+                return "it has no source record, as after a failure in a punctuation of Kafka Streams"
             return f"its headers don't identify its origin (format {self._format.value}){remedy}"
         topic = origin.topic[:_LONGEST_NAME]
+        if letter.is_without_content:
+            return f"Kafka Streams wrote it without the key and value of its record from {quote_record_text(topic)}"
         if origin.topic not in self._ways:
-            return f"it comes from topic {quote_record_text(topic)}, which isn't in spec.redrive.topics"
+            is_internal = self._format is DeadLetterFormat.STREAMS and has_internal_name(topic)
+            advice = " (list it without a target, since its records differ from the input)" if is_internal else ""
+            return f"it comes from topic {quote_record_text(topic)}, which isn't in spec.redrive.topics{advice}"
         if letter.lack not in _UNRESOLVABLE:
             differs = self._ways[origin.topic].by_key
             why = "isn't partitioned like its origin" if differs else f"has no partition {origin.partition}"

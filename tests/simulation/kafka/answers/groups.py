@@ -4,7 +4,7 @@ import struct
 
 from kafka.protocol import admin, consumer
 
-from sluice.kafka.protocol_messages import ConsumerGroupDescribeRequest
+from sluice.kafka.protocol_messages import ConsumerGroupDescribeRequest, StreamsGroupDescribeRequest
 from tests.simulation.kafka.answers.calls import Outcome, Reply, answers
 from tests.simulation.kafka.errors import RefusalError
 from tests.simulation.kafka.groups import Commit
@@ -112,6 +112,46 @@ def _describe_member(member, kind):
 @answers(ConsumerGroupDescribeRequest)
 def describe_consumer_groups(kafka, request, call):
     return describe_newer_groups(request, call, "consumer")
+
+
+@answers(StreamsGroupDescribeRequest)
+def describe_streams_groups(kafka, request, call):
+    """Each topic that the members read is the source of a subtopology of its own."""
+    replies = []
+    for name in request.group_ids:
+        with Outcome(group_id=name, error_message=None, group_state="", topology=None, members=[]) as reply:
+            group = _find_group(call, name, "streams")
+            topics = sorted({topic for member in group.members.values() for topic in member.topics})
+            for topic in topics:
+                call.require("Describe", "Topic", topic)
+            reply.group_state = group.state
+            reply.topology = Reply(epoch=0, subtopologies=[_describe_subtopology(*each) for each in enumerate(topics)])
+            reply.members = [_describe_streams_member(member, topics) for member in group.members.values()]
+        replies.append(reply)
+    return Reply(groups=replies)
+
+
+def _describe_subtopology(number, topic):
+    is_internal = topic.endswith("-repartition")
+    return Reply(
+        subtopology_id=str(number),
+        source_topics=[] if is_internal else [topic],
+        repartition_source_topics=[Reply(name=topic)] if is_internal else [],
+    )
+
+
+def _describe_streams_member(member, topics):
+    tasks = [
+        Reply(subtopology_id=str(topics.index(topic)), partitions=indexes)
+        for topic, indexes in sort_by_topic(member.assigned).items()
+    ]
+    return Reply(
+        member_id=member.id,
+        instance_id=member.instance_id,
+        client_id=member.client_id,
+        client_host=member.host,
+        assignment=Reply(active_tasks=tasks, standby_tasks=[], warmup_tasks=[]),
+    )
 
 
 @answers(admin.DeleteGroupsRequest, writes=True)

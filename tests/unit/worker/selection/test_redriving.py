@@ -48,7 +48,7 @@ from tests.unit.worker.selection.test_routing import KAFKA_ID, assignment
 from tests.unit.worker.selection.values import HEADER, by_guid, encode, in_front, order, with_versions
 
 Headers = list[tuple[str, bytes | None]]
-CONNECT, SPRING, SLUICE, SHARE, SMALL_RYE = DeadLetterFormat
+CONNECT, SPRING, SLUICE, SHARE, SMALL_RYE, STREAMS = DeadLetterFormat
 WAYS = (RedriveRoute("orders", "orders", KAFKA_ID, 3, LIMIT), RedriveRoute("payments", "again", KAFKA_ID, 2, LIMIT))
 RULES = RedriveRules("Connect", WAYS, 2, skip=True)
 MARKS = RecordRules(mark="ns/job", drop_prefixes=failure_header_prefixes(CONNECT))
@@ -59,6 +59,7 @@ def headers_of(format_: DeadLetterFormat, origin: RecordOrigin) -> Headers:
     topic, number, offset = origin.topic.encode(), str(origin.partition).encode(), str(origin.offset or 0).encode()
     return {
         CONNECT: [("__connect.errors.topic", topic), ("__connect.errors.partition", number)],
+        STREAMS: [("__streams.errors.topic", topic), ("__streams.errors.partition", number)],
         SPRING: [
             ("kafka_dlt-original-topic", topic),
             ("kafka_dlt-original-partition", origin.partition.to_bytes(4, "big")),
@@ -95,11 +96,11 @@ formats = st.sampled_from(DeadLetterFormat)
 
 
 @given(formats, origins, origins)
-def test_what_they_write_is_read_and_the_oldest_one_counts(
+def test_what_they_write_is_read_and_the_oldest_one_counts_except_with_streams(
     format_: DeadLetterFormat, origin: RecordOrigin, later: RecordOrigin
 ) -> None:
     written = [headers_of(format_, origin), headers_of(format_, later)]
-    first, second = reversed(written) if format_ is SMALL_RYE else written
+    first, second = reversed(written) if format_ in (SMALL_RYE, STREAMS) else written
     headers: Headers = [("other", b"x"), *first, *second]
     expected = origin if format_ is SHARE else origin._replace(offset=None)
     assert read(format_, headers) == expected

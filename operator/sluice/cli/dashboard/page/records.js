@@ -79,7 +79,8 @@ export function recordDetail(state) {
     return [block(caption, content(record, name, true)), misfit && note("warn", visible(sentence(misfit)))];
   };
   const header = (one) => h("div", h("span.json-name", `${visible(one.name)}: `), content(one, "value", true));
-  const origin = letter && `From ${letter.topic}, partition ${letter.partition ?? "?"}, offset ${letter.offset ?? "?"}`;
+  const origin = letter?.topic == null ? "Without a source record"
+    : `From ${letter.topic}, partition ${letter.partition ?? "?"}, offset ${letter.offset ?? "?"}`;
   return h("section.detail.padded", { "aria-label": "Record" },
     h(".row",
       h("h2.grow", `Partition ${record.partition}, offset ${record.offset}`),

@@ -25,6 +25,7 @@ from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.identity import ledger_key_of
 from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.rewind.earlier_runs import explain_former_goal, explain_restored_rewind, read_own_entries
+from sluice.engine.replay.rewind.state_stores import has_changelogs
 from sluice.engine.replay.suspend_resume_cancel import report_requests
 from sluice.engine.runtime.archived_records import find_archive_with
 from sluice.engine.runtime.finalizers import read_fresh
@@ -236,7 +237,9 @@ class RewindSteps:
             cluster = cluster_key(job.spec.cluster_ref, job.namespace)
             deleted = new_group_offsets.find_deleted_records(rewind, observed)
             archive = await find_archive_with(self._context, cluster, observed.topics, deleted)
-            planned = new_group_offsets.plan_rewind(rewind, job.name, replace(observed, archive=archive), now)
+            is_stateful = await has_changelogs(admin, rewind.group, observed.positions)
+            observed = replace(observed, archive=archive, has_changelogs=is_stateful)
+            planned = new_group_offsets.plan_rewind(rewind, job.name, observed, now)
             if planned.plan is None:
                 return report_rewind_refused(job, planned.refusal or "")
             plan = planned.plan

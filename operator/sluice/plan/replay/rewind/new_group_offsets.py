@@ -54,7 +54,7 @@ class RewindInput:
     """The observed group and topics for a Rewind's plan.
 
     ``bounds`` covers the partitions of `rewind_partitions` and `untouched_partitions`. ``archive`` has records at the
-    goal that Kafka has deleted.
+    goal that Kafka has deleted. ``has_changelogs`` shows that the group belongs to a Kafka Streams application.
     """
 
     group: GroupDescription
@@ -64,6 +64,7 @@ class RewindInput:
     bounds: Mapping[TopicPartition, PartitionBounds]
     snapshot: Snapshot | None = None
     archive: str | None = None
+    has_changelogs: bool = False
 
 
 @dataclass(frozen=True)
@@ -508,10 +509,12 @@ def _warnings(rewind: Rewind, observed: RewindInput, places: Collection[TopicPar
             "assign(), as Flink does). If they are running, their next commit overwrites the new offsets. In that "
             "case, stop the consumers and repeat the Rewind"
         )
-    if observed.group.protocol_type == STREAMS or any(is_repartition_of(rewind.group, place.topic) for place in has):
+    has_repartitions = any(is_repartition_of(rewind.group, place.topic) for place in has)
+    if observed.group.protocol_type == STREAMS or observed.has_changelogs or has_repartitions:
         yield (
             "the group belongs to a Kafka Streams application, and a Rewind doesn't reset its state stores and "
-            "internal topics. To reset those, use Kafka's application reset tool"
+            "internal topics. Records that it reads again are added to its state again. To reset the state, use "
+            "Kafka's application reset tool"
         )
 
 
