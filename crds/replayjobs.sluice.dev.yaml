@@ -847,15 +847,18 @@ spec:
                       DeadLetter`) uses `sluice-dead-letter-source`. `ShareGroup` (Kafka''s share groups, KIP-1191) uses `__dlq.errors.topic`,
                       `.partition` and `.offset`. In that format, a record without key and value is a pointer, and the replay
                       sends the record that it points to. `SmallRye` (Quarkus) uses `dead-letter-topic` and `-partition`,
-                      or `delayed-retry-topic` and `-partition`. If a header occurs more than once, Sluice uses the oldest,
-                      which is the first one, or with `SmallRye` the last one. All headers of the format are removed from
-                      the records that are sent, unless `headers.rename` renames them.'
+                      or `delayed-retry-topic` and `-partition`. `Streams` (Kafka Streams with `errors.dead.letter.queue.topic.name`)
+                      uses the latest `__streams.errors.topic` and `.partition`, and a record without key and value is unroutable.
+                      In the other formats, Sluice uses the oldest of repeated headers, which is the first one, or with `SmallRye`
+                      the last one. All headers of the format are removed from the records that are sent, unless `headers.rename`
+                      renames them.'
                     enum:
                     - Connect
                     - Spring
                     - Sluice
                     - ShareGroup
                     - SmallRye
+                    - Streams
                     type: string
                   topics:
                     description: The topics that records may come from, and where they are sent. A record goes to the partition

@@ -171,6 +171,7 @@ def test_only_requests_that_ask_are_let_through() -> None:
         "ApiVersions",
         "ConsumerGroupD",
         "ShareGroupD",
+        "StreamsGroupD",
     )
     assert {name for name in known.values() if name.startswith(asking)} == {READS[key] for key in known if key in READS}
 

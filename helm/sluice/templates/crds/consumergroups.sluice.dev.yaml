@@ -299,6 +299,7 @@ spec:
                     - Sluice
                     - ShareGroup
                     - SmallRye
+                    - Streams
                     type: string
                   maxRecords:
                     minimum: 0
@@ -546,8 +547,8 @@ spec:
                     type: string
                   count:
                     type: integer
-                    description: Number of members. Present for the protocols `classic` and `consumer`, and for share groups
-                      that have members.
+                    description: Number of members. Missing for an empty share group, and for a share or streams group whose
+                      topics Sluice isn't allowed to describe.
                     format: int64
                   members:
                     description: The first 100 members.
