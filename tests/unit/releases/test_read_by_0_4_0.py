@@ -5,6 +5,7 @@ import time
 from tests.support.released_code import restore_in_release, run_in_release
 from tests.unit.engine.restore.restores import advance, archive_kafka, read_records, read_unconsumed, story
 from tests.unit.engine.standby.standbys import close_primary, find_topic_id, promote, start_standby
+from tests.unit.worker.archiver.test_applications import REPARTITION, process_and_purge
 
 
 def copy_objects(world):
@@ -57,3 +58,15 @@ async def test_it_ignores_a_tail_and_moves_the_groups_back(world):
     restored = restore_in_release(copy_objects(world), time.time())
     assert (restored["records"], restored["unread"]["billing"]) == ({"orders": records}, unread)
     assert "before an open transaction" in " ".join(restored["status"]["warnings"])
+
+
+@story
+async def test_it_restores_a_repartition_topic_whose_purged_offsets_are_in_empty_chunks(world):
+    world.bucket().versioned = False
+    world.kafka.create_topic(REPARTITION, 1, {"retention.ms": "-1"})
+    for _ in range(3):
+        process_and_purge(world.kafka)
+        await archive_kafka(world)
+    restored = restore_in_release(copy_objects(world), time.time())
+    assert restored["status"]["phase"] == "Completed"
+    assert restored["unread"]["shop"] == read_unconsumed(world.kafka, "shop")
