@@ -60,6 +60,15 @@ class IndependentReader:
         records = filter(None, (opened[id(chunk)].get(offset) for offset, chunk in sorted(chosen.items())))
         return [record for record in records if not self._is_erased(topic_id, partition, record[0], record[-1])]
 
+    def read_state(self) -> tuple[dict, dict]:
+        """The newest restore point's settings in effect by topic, and its metadata by group, topic and partition."""
+        (commit,) = (commit for commit in self.commits if commit["number"] == self.commits[-1]["point_commit"])
+        point = commit["point"]
+        names = {row[0]: row[1] for row in point["topics"]}
+        settings = {row[1]: {**(point.get("defaults") or {}), **row[3]} for row in point["topics"]}
+        groups = (point.get("streams_metadata") or {}).items()
+        return settings, {group: {(names[t], p): text for t, p, text in rows} for group, rows in groups}
+
     def _collect(self, topic_id, partition, last):
         expiry, chunks = self.amendments["expiry"][-1], []
         for commit in self.commits:

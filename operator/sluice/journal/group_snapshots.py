@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Final
@@ -18,13 +18,21 @@ from sluice.api.topic import CLEANUP_POLICY
 from sluice.journal.internal_topic import InternalTopic, InternalTopicState, compact_json
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.group.snapshot import Snapshot, is_of_consumer_group, parse_snapshot_stem, snapshot_stem
+from sluice.plan.group.snapshot import (
+    OffsetMetadata,
+    Snapshot,
+    is_of_consumer_group,
+    parse_snapshot_stem,
+    snapshot_stem,
+)
 from sluice.plan.kafka_types import TopicPartition
 
 TOPIC: Final = "sluice-group-snapshots"
 CONFIG: Final = (("cleanup.policy", "compact"),)
 _OPTIONAL: Final = (("retention.ms", "-1"), ("segment.ms", "21600000"))
 """Kafka compacts only closed segments, so one is closed every six hours."""
+_MOST_METADATA_BYTES: Final = 4 * 1024 * 1024
+"""Half of a record's limit. Kafka allows 4 KiB for each offset, which must not cost a large group its snapshots."""
 
 Owner = tuple[str, str]
 """A namespace and a group id."""
@@ -143,6 +151,8 @@ def serialize_snapshot(snapshot: Snapshot) -> str:
     positions: dict[str, dict[str, int]] = defaultdict(dict)
     for place, offset in snapshot.positions.items():
         positions[place.topic][str(place.partition)] = offset
+    metadata = encode_offset_metadata(snapshot.metadata)
+    is_too_large = len(compact_json(metadata).encode()) > _MOST_METADATA_BYTES
     return compact_json(
         {
             "group": snapshot.group,
@@ -150,6 +160,8 @@ def serialize_snapshot(snapshot: Snapshot) -> str:
             "topics": dict(snapshot.topic_ids),
             "positions": positions,
             **({"activeAt": snapshot.active_at} if snapshot.active_at else {}),
+            **({"metadata": metadata} if metadata and not is_too_large else {}),
+            **({"metadataDropped": True} if is_too_large or snapshot.is_metadata_dropped else {}),
         }
     )
 
@@ -162,7 +174,31 @@ def parse_snapshot(name: str, text: str | bytes) -> Snapshot:
         for topic, offsets in value["positions"].items()
         for partition, offset in offsets.items()
     }
-    return Snapshot(name, value["group"], value["takenAt"], value["topics"], positions, value.get("activeAt"))
+    return Snapshot(
+        name,
+        value["group"],
+        value["takenAt"],
+        value["topics"],
+        positions,
+        value.get("activeAt"),
+        metadata=decode_offset_metadata(value.get("metadata", {})),
+        is_metadata_dropped=bool(value.get("metadataDropped")),
+    )
+
+
+def encode_offset_metadata(metadata: OffsetMetadata) -> dict[str, dict[str, str]]:
+    """Metadata by topic and partition, for JSON."""
+    by_topic: dict[str, dict[str, str]] = defaultdict(dict)
+    for place, text in metadata.items():
+        by_topic[place.topic][str(place.partition)] = text
+    return by_topic
+
+
+def decode_offset_metadata(by_topic: Mapping[str, Mapping[str, str]]) -> OffsetMetadata:
+    """The reverse of `encode_offset_metadata`."""
+    return {
+        TopicPartition(topic, int(number)): text for topic, texts in by_topic.items() for number, text in texts.items()
+    }
 
 
 def parse_valid_snapshot(name: str, text: bytes) -> Snapshot | None:
@@ -175,6 +211,7 @@ def parse_valid_snapshot(name: str, text: bytes) -> Snapshot | None:
             and all(time.tzinfo is not None for time in times)
             and all(isinstance(id_, str) for id_ in snapshot.topic_ids.values())
             and all(type(offset) is int and 0 <= offset < 2**63 for offset in snapshot.positions.values())
+            and all(isinstance(text, str) for text in snapshot.metadata.values())
         )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return None

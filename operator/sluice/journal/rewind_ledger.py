@@ -14,7 +14,13 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Any, Final
 
-from sluice.journal.group_snapshots import parse_snapshot, serialize_snapshot, snapshot_key
+from sluice.journal.group_snapshots import (
+    decode_offset_metadata,
+    encode_offset_metadata,
+    parse_snapshot,
+    serialize_snapshot,
+    snapshot_key,
+)
 from sluice.journal.internal_topic import compact_json
 from sluice.journal.ledger import Ledger
 from sluice.kafka.errors import KafkaUnreachableError
@@ -127,7 +133,9 @@ class RewindLedger:
 
         def wanted(key: str, text: str) -> bool:
             name = snapshot_name(key)
-            return key.startswith(start) and (name in names or parse_snapshot(name, text).group in groups)
+            if not key.startswith(start):
+                return False
+            return name in names or (bool(groups) and parse_snapshot(name, text).group in groups)
 
         return {snap.name: snap for snap in snapshots_from(await self._ledger.values(wanted), namespace, "")}
 
@@ -207,7 +215,7 @@ def _parse_moves(key: str, text: str) -> RewoundOffsets | None:
         entry = RewindEntry.from_json(key, text)
         if (plan := entry.plan) is not None:
             after = {move.place: move.after for move in plan.moved}
-            return RewoundOffsets(plan.group, datetime.fromisoformat(entry.at), plan.topic_ids, after)
+            return RewoundOffsets(plan.group, datetime.fromisoformat(entry.at), plan.topic_ids, after, plan.metadata)
     return None
 
 
@@ -223,6 +231,7 @@ def _serialize_plan(plan: RewindPlan) -> dict[str, Any]:
         "topics": dict(plan.topic_ids),
         "warnings": list(plan.warnings),
         "skipped": plan.skipped,
+        **({"metadata": encode_offset_metadata(plan.metadata)} if plan.metadata else {}),
     }
 
 
@@ -239,4 +248,5 @@ def _parse_plan(value: Mapping[str, Any]) -> RewindPlan:
         topic_ids=value["topics"],
         warnings=tuple(value["warnings"]),
         skipped=value.get("skipped"),  # entries of earlier releases lack it
+        metadata=decode_offset_metadata(value.get("metadata", {})),
     )

@@ -16,8 +16,9 @@ from kafka.protocol.consumer import OffsetDeleteRequest
 from sluice.journal.ledger import TOPIC
 from sluice.journal.replay_positions import ask_coordinator, commit_offsets, read_offsets
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.group_offsets import OffsetAndMetadata
+from sluice.kafka.admin.group_offsets import OffsetAndMetadata, get_metadata, get_offsets, join_metadata
 from sluice.kafka.errors import check_error_code, code_name
+from sluice.plan.group.snapshot import OffsetMetadata
 from sluice.plan.kafka_types import TopicPartition
 
 MARK: Final = TopicPartition(TOPIC, 0)
@@ -30,6 +31,7 @@ class MarkedPositions:
 
     positions: Mapping[TopicPartition, int]
     mark: str | None
+    metadata: OffsetMetadata
 
 
 async def read_marked_positions(admin: KafkaAdmin, group: str) -> MarkedPositions:
@@ -40,17 +42,23 @@ async def read_marked_positions(admin: KafkaAdmin, group: str) -> MarkedPosition
     """
     places = await read_offsets(admin, group, require_stable=True)
     mark = places.pop(MARK, None)
-    return MarkedPositions({place: at.offset for place, at in places.items()}, mark.metadata if mark else None)
+    return MarkedPositions(get_offsets(places), mark.metadata if mark else None, get_metadata(places))
 
 
-async def move_positions(admin: KafkaAdmin, group: str, positions: Mapping[TopicPartition, int], mark: str) -> None:
+async def move_positions(
+    admin: KafkaAdmin,
+    group: str,
+    positions: Mapping[TopicPartition, int],
+    mark: str,
+    metadata: OffsetMetadata | None = None,
+) -> None:
     """Commit offsets for a group, and in the same request ``mark``, which later proves the commit.
 
     Raises:
         KafkaUnreachableError: the commit may or may not have happened; the mark shows which.
         KafkaRefusedError: nothing was committed, for example because the group has members.
     """
-    places = {place: OffsetAndMetadata(offset) for place, offset in positions.items()}
+    places = join_metadata(positions, metadata or {})
     await commit_offsets(admin, group, {**places, MARK: OffsetAndMetadata(0, mark)})
 
 

@@ -1,4 +1,4 @@
-"""The metadata of committed offsets, and which of it is still true in another Kafka cluster.
+"""The metadata of committed offsets, and which of it is still true at another offset or in another Kafka cluster.
 
 Kafka Streams keeps only times there: that of the partition, and those of the last windows that it has emitted. Other
 clients keep offsets there, for example, and records get new offsets when they are copied.
@@ -55,3 +55,18 @@ def _skip_processor_times(data: bytes, at: int) -> int:
 def select_streams_metadata(metadata: Mapping[P, str]) -> dict[P, str]:
     """The part of a group's ``metadata``, by partition, that may be committed in another Kafka cluster."""
     return {place: text for place, text in metadata.items() if is_streams_metadata(text)}
+
+
+def carry_metadata(metadata: Mapping[P, str], before: Mapping[P, int], after: Mapping[P, int]) -> dict[P, str]:
+    """The part of the ``metadata`` of the offsets ``before`` that is true of the offsets ``after``, in one cluster.
+
+    Metadata belongs to its offset. Only that of Kafka Streams survives a move forward, because emitted windows remain
+    emitted. After a move back, it would make Kafka Streams ignore the records that it is meant to process again.
+    """
+    carried = {}
+    for place, text in metadata.items():
+        if place not in before or place not in after:
+            continue
+        if after[place] == before[place] or (after[place] > before[place] and is_streams_metadata(text)):
+            carried[place] = text
+    return carried

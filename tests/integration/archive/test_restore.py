@@ -22,6 +22,7 @@ from sluice.engine.restore.step import RestoreReadiness
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.group_offsets import get_metadata
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.cluster.readiness import ClusterReadiness
 from sluice.plan.hold.deny_acls import topic_deny_acls
@@ -32,6 +33,7 @@ from tests.integration.support.replay_world import guarded_broker, guarded_world
 from tests.integration.support.waiting import eventually, eventually_equals
 from tests.integration.support.world import World, open_world
 from tests.simulation.bucket import make_root_key
+from tests.support.commit_metadata import encode_streams_metadata
 from tests.support.kafka import KafkaCluster
 from tests.support.object_store import S3Server
 from tests.support.restore_points import take_point
@@ -109,7 +111,7 @@ def list_unconsumed(kafka: KafkaCluster, topic: str) -> dict[int, list[object]]:
 async def test_a_cluster_of_sluices_and_an_external_one_get_records_settings_and_positions(
     broker: KafkaCluster, s3: S3Server, kubeconfig: Path, tmp_path: Path
 ) -> None:
-    settings = {"cleanup.policy": "", "message.timestamp.type": "CreateTime"}  # as under a hold
+    settings = {"cleanup.policy": ""}  # as under a hold
     topic = await asyncio.to_thread(make_topic, broker, 2, settings.items())
     fill(broker, topic, 2000, 2)
     transaction(broker, topic, range(20), commit=False)
@@ -119,11 +121,13 @@ async def test_a_cluster_of_sluices_and_an_external_one_get_records_settings_and
     address = BucketAddress(f"s3://{s3.create_bucket(locked=True)}/main", s3.endpoint, s3.region, keys)
     admin = KafkaAdmin(ConnectionSettings((broker.bootstrap,)))
     try:
-        await admin.alter_group_offsets(topic, {TopicPartition(topic, n): offset for n, offset in OFFSETS.items()})
+        offsets = {TopicPartition(topic, n): offset for n, offset in OFFSETS.items()}
+        of_streams = {TopicPartition(topic, 0): encode_streams_metadata(5000, {"windows": 4000})}
+        await admin.alter_group_offsets(topic, offsets, {**of_streams, TopicPartition(topic, 1): "done: 520"})
         names = {(await admin.describe_topics([topic]))[topic].id: topic}
         lost_id = (await admin.describe_cluster()).cluster_id
         await take_point(partial(open_store, address), broker.bootstrap, lost_id, names, tmp_path)
-        config = await read_own_settings(admin, topic)
+        config = await read_own_settings(admin, topic) | {"message.timestamp.type": "CreateTime"}  # the old default
     finally:
         await admin.close()
     expected, unconsumed = records(read_back(broker, topic)), list_unconsumed(broker, topic)
@@ -131,6 +135,7 @@ async def test_a_cluster_of_sluices_and_an_external_one_get_records_settings_and
     async def check_restored(world: World, kafka: KafkaCluster, what: str) -> None:
         check(records(read_back(kafka, topic)), expected, what)
         assert list_unconsumed(kafka, topic) == unconsumed
+        assert get_metadata((await world.admin.each_group_position({topic: None})).all()[topic]) == of_streams
         await eventually_equals(partial(read_own_settings, world.admin, topic), config)
 
     with guarded_broker(tmp_path / "new") as new:

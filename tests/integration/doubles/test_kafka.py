@@ -202,8 +202,10 @@ def draw_operation(draw, own):
         "produce": lambda a: requests.produce(a, topic, [record]),
         "end": lambda a: a.each_latest_offset([place]),
         "trim": trim,
-        "commit": lambda a: a.alter_group_offsets(group, {place: number}),
-        "all offsets": lambda a: a.each_group_offsets({group: None}),
+        "commit": lambda a: a.alter_group_offsets(
+            group, {place: number}, {place: ("", "é", "done: 9", "x" * 4096)[number]}
+        ),
+        "all offsets": lambda a: a.each_group_position({group: None}),
         "one offset": lambda a: a.each_group_offsets({group: [place]}),
         "delete offset": lambda a: requests.delete_offset(a, group, topic),
         "describe group": lambda a: a.each_group([group]),

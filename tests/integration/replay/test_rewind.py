@@ -77,6 +77,7 @@ async def undo(here: World, key: Key, kubeconfig: Path) -> None:
 
 async def test_to_a_time_once_and_back(here: World, kafka: KafkaCluster, kubeconfig: Path) -> None:
     name = await consumed(here, kafka)
+    await here.admin.alter_group_offsets(name, at(name, 4), {TopicPartition(name, 0): "done: 6"})
     to = {"time": "2013-01-01T01:00:00.002Z"}
     key = await rewind(here, name, to)
     status = await reach_phase(here, key, "Completed")
@@ -99,6 +100,7 @@ async def test_to_a_time_once_and_back(here: World, kafka: KafkaCluster, kubecon
         in status["conditions"][0]["message"]
     )
     assert await committed(here, name) == at(name, 4, 0)
+    assert (await read_marked_positions(here.admin, name)).metadata == {TopicPartition(name, 0): "done: 6"}
 
 
 async def test_to_every_kind_of_place(here: World, kafka: KafkaCluster) -> None:

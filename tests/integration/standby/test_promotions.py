@@ -23,12 +23,14 @@ from e2e.support.waiting import PATIENCE
 from sluice.api.objects import key_of
 from tests.integration.support.regions import Region, Regions, begin_transaction, open_regions
 from tests.integration.support.world import CLUSTER
+from tests.support.commit_metadata import encode_streams_metadata
 from tests.support.object_store import S3Server
 from tests.support.processes import free_port
 from tests.support.relay import Relay
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(1400)]
 
+STREAM_TIME = encode_streams_metadata(5000)
 BUSY, QUIET, STRANDED = "shop-busy", "shop-quiet", "shop-stranded"
 """Topics, and groups of the same names."""
 History = list[RegionClients]
@@ -42,7 +44,7 @@ async def shared_regions(
         for topic, partitions in {BUSY: 3, QUIET: 1, STRANDED: 2}.items():
             await regions.primary.create_topic(topic, partitions)
         await regions.primary.write(QUIET, range(100))
-        await regions.primary.commit(QUIET, QUIET, 42)
+        await regions.primary.commit(QUIET, QUIET, 42, STREAM_TIME)
         await regions.start_standby()
         yield regions
 
@@ -87,6 +89,7 @@ async def run_clients(regions: Regions, history: History) -> AsyncIterator[dict[
     assert not any(violations.values()), violations
     assert [read.value for read in await regions.primary.read(QUIET)] == [record.value for record in numbered(100)]
     assert await regions.primary.read_next(QUIET, QUIET) == b"42"
+    assert await regions.primary.read_metadata(QUIET, QUIET) == STREAM_TIME
 
 
 async def test_a_cancelled_switchover_opens_the_primary_again_and_never_opens_the_standby(
@@ -191,6 +194,7 @@ async def test_after_a_failover_the_old_primary_is_closed_and_the_printed_replay
     await regions.wait_for_previous_primary(state="MayBeOpen")
     check(by_partition(await new.read(STRANDED)), archived, "a failover")
     assert await new.read_next(QUIET, QUIET) == b"42"
+    assert await new.read_metadata(QUIET, QUIET) == STREAM_TIME
 
     await old.recover()
     previous = await regions.wait_for_previous_primary(state="Closed", strandedOffsets=30)

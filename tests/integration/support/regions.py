@@ -137,14 +137,20 @@ class Region:
         """All committed records of a topic."""
         return await asyncio.to_thread(clients.read_topic, self.super_user, topic)
 
-    async def commit(self, group: str, topic: str, offset: int) -> None:
+    async def commit(self, group: str, topic: str, offset: int, metadata: str = "") -> None:
         """Commit an offset of a group in partition 0."""
 
         async def commit() -> bool:
-            await self.world.admin.alter_group_offsets(group, {TopicPartition(topic, 0): offset})
+            place = TopicPartition(topic, 0)
+            await self.world.admin.alter_group_offsets(group, {place: offset}, {place: metadata})
             return True
 
         await eventually(commit, despite=KafkaUnreachableError)
+
+    async def read_metadata(self, group: str, topic: str) -> str:
+        """The metadata of a group's committed offset in partition 0."""
+        committed = (await self.world.admin.each_group_position({group: None})).all()[group]
+        return committed[TopicPartition(topic, 0)].metadata
 
     async def read_next(self, group: str, topic: str) -> bytes | None:
         """The value that a group would read next in partition 0, or None at the end.

@@ -2,6 +2,7 @@
 
 import time
 
+from tests.support.commit_metadata import commit_of_streams
 from tests.support.released_code import restore_in_release, run_in_release
 from tests.unit.engine.restore.restores import advance, archive_kafka, read_records, read_unconsumed, story
 from tests.unit.engine.standby.standbys import close_primary, find_topic_id, promote, start_standby
@@ -14,6 +15,7 @@ def copy_objects(world):
 
 @story
 async def test_it_restores_an_archive(world):
+    world.kafka.commit("billing", {("orders", 0): commit_of_streams(7, 5000)})
     world.bucket().versioned = False
     await archive_kafka(world)
     restored = restore_in_release(copy_objects(world), time.time())
@@ -35,6 +37,7 @@ async def test_it_reads_the_handover_of_a_switchover(world):
         handover = await repository.handovers.read(1)
         return handover.stage.value, handover.final.groups["mail"], handover.copied
 
+    world.kafka.commit("mail", {("orders", 0): commit_of_streams(11, 5000)})
     primary = await start_standby(world)
     promote(world)
     await advance(world, 1)

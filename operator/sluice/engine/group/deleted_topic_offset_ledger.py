@@ -14,6 +14,7 @@ from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import snapshot_name, snapshots_from
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.at_most_once import describe_start_at_end
 from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.window.group_offsets import describe_refused_offsets, expired_offsets, snapshot_prefix
@@ -60,12 +61,14 @@ class SavedOffsets:
     async def _commit_again(self, window: DeletedTopic, snapshot: Snapshot, lost: Positions) -> list[str]:
         """Commit the saved offsets, or the ends if the topic forbids repeats. Returns the warning about that."""
         context, group = self._context, snapshot.group
+        for warning in snapshot.warn_of_metadata():
+            context.events.publish(window, "Warning", Reason.OFFSETS_LOST, warning)
         if not (to_end := find_unrepeatable_partitions(context, self._cluster, group, lost, snapshot.name)):
-            await self._admin.alter_group_offsets(group, lost)
+            await self._admin.alter_group_offsets(group, lost, snapshot.metadata)
             return []
         ends = await self._admin.latest_offsets(to_end)
         warnings = [] if ends == lost else [describe_start_at_end(group, to_end, None)]
         for warning in warnings:
             context.events.publish(window, "Warning", Reason.OFFSETS_LOST, warning)
-        await self._admin.alter_group_offsets(group, ends)
+        await self._admin.alter_group_offsets(group, ends, carry_metadata(snapshot.metadata, lost, ends))
         return warnings

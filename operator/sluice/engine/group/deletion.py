@@ -26,6 +26,7 @@ from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import snapshot_record
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.deletion import (
     DELETION_EXPIRED,
@@ -171,12 +172,13 @@ async def save_window_offsets(context: Context, cluster: Cluster, admin: KafkaAd
         return True
     if (await admin.list_groups()).get(group, SHARE) == SHARE:
         return True
-    positions = (await admin.each_group_offsets({group: None})).all()[group]
+    committed = (await admin.each_group_position({group: None})).all()[group]
+    positions = get_offsets(committed)
     names = {place.topic for place in positions}
     found = await admin.describe_topics(sorted(names.intersection(map(kafka_name, coming))))
     topics = [(topic, found[name].id) for topic in coming if (name := kafka_name(topic)) in found]
     windows = parse_windows(index.claiming(cluster.key, KIND, names))
-    snapshots = last_snapshots(group, positions, topics, windows, format_time(context.clock()))
+    snapshots = last_snapshots(group, positions, get_metadata(committed), topics, windows, format_time(context.clock()))
     if snapshots and not (await admin.each_group([group])).all()[group].empty:
         return False
     if snapshots and cluster.spec.external is None:

@@ -8,10 +8,14 @@ from sluice.api.capabilities import Capability
 from sluice.api.objects import ConsumerGroup
 from sluice.api.reasons import Reason
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.kafka.errors import KafkaRefusedError, ResultsByKey
 from sluice.kafka.feature_support import require_support
+from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.lag import Lag
 from sluice.plan.group.share_groups import TOO_OLD, SharePosition, share_lag, share_position
+from sluice.plan.group.snapshot import OffsetMetadata, Positions
+from sluice.plan.group.snapshot_schedule import uses_snapshots
 from sluice.plan.group.start_positions import group_id, partitions_of
 from sluice.plan.kafka_types import TopicPartition
 
@@ -23,9 +27,12 @@ class GroupOffsets:
 
     def __init__(self) -> None:
         self._shares: dict[str, dict[TopicPartition, SharePosition]] = {}
+        self._last_read: dict[str, tuple[Positions, OffsetMetadata]] = {}
+        """The commits of groups that have metadata. A snapshot needs the metadata of the same moment as its offsets."""
 
     def forget(self, name: str) -> None:
-        """Drop the cached share group positions of a group id."""
+        """Drop what is cached for a group id."""
+        self._last_read.pop(name, None)
         self._shares.pop(name, None)
 
     async def read(self, admin: KafkaAdmin, groups: Sequence[ConsumerGroup]) -> ResultsByKey[str, Offsets]:
@@ -35,7 +42,27 @@ class GroupOffsets:
         answers = await self._read_shares(admin, shared) if shared else ResultsByKey[str, Offsets]()
         if plain:
             await require_support(admin, Capability.LAG)
-            answers.add(await admin.each_group_offsets(plain))
+            if any(map(uses_snapshots, groups)):
+                answers.add(await self._read_with_metadata(admin, list(plain)))
+            else:
+                answers.add(await admin.each_group_offsets(plain))
+        return answers
+
+    def get_metadata(self, group: ConsumerGroup, committed: Positions) -> OffsetMetadata:
+        """The metadata of a group's ``committed`` offsets as of the last `read`, if the group uses snapshots."""
+        if not uses_snapshots(group):
+            return {}
+        offsets, metadata = self._last_read.get(group_id(group), ({}, {}))
+        return carry_metadata(metadata, offsets, committed)
+
+    async def _read_with_metadata(self, admin: KafkaAdmin, names: Sequence[str]) -> ResultsByKey[str, Offsets]:
+        commits = await admin.each_group_position(dict.fromkeys(names))
+        answers: ResultsByKey[str, Offsets] = ResultsByKey(errors=commits.errors)
+        for name, committed in commits.found.items():
+            answers.found[name] = get_offsets(committed)
+            self._last_read.pop(name, None)
+            if metadata := get_metadata(committed):
+                self._last_read[name] = answers.found[name], metadata
         return answers
 
     def lags(self, group: ConsumerGroup, from_position: Mapping[TopicPartition, Lag]) -> Mapping[TopicPartition, Lag]:

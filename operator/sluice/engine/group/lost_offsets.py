@@ -24,6 +24,7 @@ from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import RewindLedger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, name_cluster_in_errors
+from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group import lost_offsets
 from sluice.plan.group.at_most_once import describe_exception, describe_start_at_end
 from sluice.plan.group.lost_offsets import (
@@ -229,6 +230,7 @@ class OffsetProtection:
         if _can_commit(scan, group):
             to_end = find_unrepeatable_partitions(self._context, scan.cluster, name, loss.positions, snapshot.name)
         offsets = {**loss.positions, **(await scan.admin.latest_offsets(to_end) if to_end else {})}
+        finding = replace(finding, metadata=carry_metadata(snapshot.metadata, snapshot.positions, offsets))
         hidden = sorted(scan.known.topic_errors.keys() & protected_topics(snapshot, (), scan.committed[name]))
         schedule = group.spec.snapshots
         overdue = schedule is not None and lost_offsets.is_snapshot_overdue(snapshot, schedule, now)
@@ -277,7 +279,7 @@ class OffsetProtection:
         if loss_since(snapshot, group.spec.topics, committed, scan.known.topics).positions != lost:
             raise ChangedError(str(group.key))
         try:
-            await admin.alter_group_offsets(name, offsets)
+            await admin.alter_group_offsets(name, offsets, carry_metadata(snapshot.metadata, lost, offsets))
         except KafkaRefusedError as error:
             if error.code in ACTIVE:
                 return members

@@ -150,6 +150,7 @@ class GroupScanner:
                 protected.findings.get(group.key),
                 absent=group.key in dead or known.memberships.get(group_id(group)) is DEAD,
                 repartition_lags=internal.get(group.key, {}),
+                metadata=offsets.get_metadata(group, positions[group.key]),
             )
             async for group in iterate_cooperatively(groups)
             if group.key not in errors

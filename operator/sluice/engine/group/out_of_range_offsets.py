@@ -16,7 +16,9 @@ from sluice.engine.runtime.bulk import call_each, confirm_unchanged
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.rewind_positions import MARK
+from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group import offset_notices
 from sluice.plan.group.lag import assess_group_lag, describe_out_of_range
 from sluice.plan.group.lost_offsets import OffsetFinding, add_former_topic_ids
@@ -124,12 +126,13 @@ async def _keep_in_range(context: Context, scan: GroupScan, observed: ObservedGr
         if not any(earlier.records and earlier.loss >= notice.loss for earlier in former):
             publish_notice(context, group, notice)
     # Since the scan, a short job or a Rewind may have committed, or the topic may have been deleted.
-    committed = (await scan.admin.each_group_offsets({name: None})).all()[name]
-    if is_being_rewound() or not behind.items() <= committed.items():
+    committed = (await scan.admin.each_group_position({name: None})).all()[name]
+    if is_being_rewound() or not behind.items() <= get_offsets(committed).items():
         raise ChangedError(str(group.key))
     starts = {place: scan.ends[place].start for place in behind}
+    carried = carry_metadata(get_metadata(committed), behind, starts)
     try:
-        await scan.admin.alter_group_offsets(name, starts)
+        await scan.admin.alter_group_offsets(name, starts, carried)
     except KafkaRefusedError as error:
         if error.code not in ACTIVE:
             logger.warning(
@@ -140,4 +143,6 @@ async def _keep_in_range(context: Context, scan: GroupScan, observed: ObservedGr
         await record_notice(context, group, notice)
     lags = {**observed.lags, **{place: observed.lags[place]._replace(in_range=True) for place in starts}}
     verdict = assess_group_lag(group, {**lags, **observed.repartition_lags}, scan.topics, watched)
-    return replace(observed, committed={**observed.committed, **starts}, lags=lags, verdict=verdict)
+    after = {**observed.committed, **starts}
+    metadata = carry_metadata(observed.metadata, observed.committed, after)
+    return replace(observed, committed=after, metadata=metadata, lags=lags, verdict=verdict)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from sluice.api.base import Condition, ConditionType
@@ -22,6 +22,7 @@ from sluice.journal.internal_topic import protect_internal_topics
 from sluice.journal.rewind_positions import MARK
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, ResultsByKey
 from sluice.kafka.feature_support import require_support
+from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group import snapshot_schedule as schedule
 from sluice.plan.group.lost_offsets import NO_FINDING, describe_damaged_snapshots, with_finding
 from sluice.plan.group.snapshot import Positions, Snapshot, SnapshotCause, is_of_consumer_group, snapshot_time
@@ -221,8 +222,11 @@ def _make_snapshots(
     observed, finding, new = work.observed, work.observed.finding or NO_FINDING, []
     positions = {**finding.lost, **observed.committed}
     positions.pop(MARK, None)
+    metadata = carry_metadata(finding.metadata, {**finding.lost, **finding.restored}, positions)
+    metadata |= carry_metadata(observed.metadata, observed.committed, positions)
     for cause in work.causes:
-        new.append(schedule.new_snapshot(observed.id, cause, scan.now, positions, ids, status))
+        snapshot = schedule.new_snapshot(observed.id, cause, scan.now, positions, ids, status)
+        new.append(replace(snapshot, metadata=metadata))
         status = schedule.with_newest(status, new[-1])
         if cause is SnapshotCause.MANUAL:
             request = schedule.open_snapshot_request(observed.group, status)

@@ -16,6 +16,7 @@ from sluice.engine.runtime.steps import ReportingStep
 from sluice.plan.group.lag import Lag, LagVerdict, PartitionEnds
 from sluice.plan.group.lost_offsets import OffsetFinding
 from sluice.plan.group.members import Membership
+from sluice.plan.group.snapshot import OffsetMetadata
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 
 
@@ -32,6 +33,7 @@ class ObservedGroup:
         membership: state and members, up to a minute old; None if Kafka didn't tell. Ask again before acting on it.
         finding: offsets that have vanished; only for a group with ``spec.snapshots`` that lacked some offset.
         absent: whether the group didn't exist when the scan began, before any start position was committed.
+        metadata: the metadata of ``committed``; only for a group that uses snapshots.
         repartition_lags: lag in the repartition topics of Kafka Streams that aren't in ``spec.topics``.
     """
 
@@ -43,6 +45,7 @@ class ObservedGroup:
     membership: Membership | None
     finding: OffsetFinding | None = None
     absent: bool = False
+    metadata: OffsetMetadata = field(default_factory=dict, kw_only=True)
     repartition_lags: Mapping[TopicPartition, Lag] = field(default_factory=dict)
 
     @property

@@ -15,8 +15,9 @@ from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import snapshot_record
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
+from sluice.kafka.admin.groups import Positions
 from sluice.kafka.feature_support import find_support_error
-from sluice.plan.group.snapshot import Positions
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.required_kafka_requests import OWN_TOPICS
 from sluice.plan.times import format_time
@@ -83,8 +84,10 @@ class WindowJournal:
         if await self._is_unrecordable(window):
             return 0, []
         saved = recent_snapshots(window, await self._saved.read(window))
-        committed = await self._read_group_offsets()
-        newer = newer_snapshots(window, saved, committed, format_time(self._context.clock()))
+        commits = await self._read_group_offsets()
+        committed = {group: get_offsets(own) for group, own in commits.items()}
+        metadata = {group: get_metadata(own) for group, own in commits.items()}
+        newer = newer_snapshots(window, saved, committed, metadata, format_time(self._context.clock()))
         for snapshot in newer.values():
             await self._protect_ledger()
             await self._ledger.put(*snapshot_record(window.spec.former.namespace, snapshot))
@@ -114,7 +117,7 @@ class WindowJournal:
         async with self._reading:
             if self._committed is None:
                 names = [name for name, type_ in (await self._admin.list_groups()).items() if type_ != SHARE]
-                answers = await self._admin.each_group_offsets(dict.fromkeys(names))
+                answers = await self._admin.each_group_position(dict.fromkeys(names))
                 for error in answers.errors.values():
                     if error.code != "GROUP_AUTHORIZATION_FAILED":
                         raise error

@@ -10,7 +10,7 @@ from typing import Final
 from sluice.api.duration import milliseconds
 from sluice.api.group import ConsumerGroupSpec, StartFrom
 from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
-from sluice.plan.group.snapshot import Positions, RewoundOffsets, Snapshot
+from sluice.plan.group.snapshot import OffsetMetadata, Positions, RewoundOffsets, Snapshot
 from sluice.plan.group.start_positions import KnownTopics, partitions_of
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.text import describe_partitions, name_items
@@ -42,6 +42,7 @@ class OffsetFinding:
         message: what has vanished, and what Sluice did; empty if nothing has.
         restored: offsets that were committed again.
         lost: offsets that can't be committed now. Later snapshots have them, too.
+        metadata: the metadata of ``restored`` or ``lost``.
         recreated: as in `OffsetLoss`.
         outdated: the snapshot has offsets that must never be restored, so a newer one is due.
         deleted_in: the ids of the snapshot's topics by name, if somebody has deleted the group's offsets.
@@ -55,6 +56,7 @@ class OffsetFinding:
     recreated: Mapping[str, str] = field(default_factory=dict)
     outdated: bool = False
     deleted_in: Mapping[str, str] = field(default_factory=dict)
+    metadata: OffsetMetadata = field(default_factory=dict)
 
 
 NO_FINDING: Final = OffsetFinding()
@@ -82,14 +84,20 @@ def add_former_topic_ids(history: KnownTopics, finding: OffsetFinding | None) ->
 def with_rewinds(snapshot: Snapshot, rewinds: Iterable[RewoundOffsets]) -> Snapshot:
     """The snapshot with the offsets to which Rewinds have moved its group since, so that a restore undoes none."""
     taken, positions = datetime.fromisoformat(snapshot.taken_at), dict(snapshot.positions)
+    metadata = dict(snapshot.metadata)
     for rewind in sorted((r for r in rewinds if r.group == snapshot.group), key=lambda r: r.at):
         if rewind.at >= taken:
-            positions |= {
+            moved = {
                 place: offset
                 for place, offset in rewind.positions.items()
                 if rewind.topic_ids.get(place.topic) == snapshot.topic_ids.get(place.topic)
             }
-    return snapshot if positions == snapshot.positions else replace(snapshot, positions=positions, rewound=True)
+            metadata = {place: text for place, text in metadata.items() if place not in moved}
+            metadata |= {place: text for place, text in rewind.metadata.items() if place in moved}
+            positions |= moved
+    if positions == snapshot.positions:
+        return snapshot
+    return replace(snapshot, positions=positions, rewound=True, metadata=metadata)
 
 
 def protected_topics(snapshot: Snapshot, listed: Collection[str], committed: Positions) -> list[str]:
@@ -157,6 +165,7 @@ def describe_restored_offsets(
         if unsaved
         else ""
     )
+    left_out += "".join(f". Also, {warning}" for warning in snapshot.warn_of_metadata())
     return (
         f"offsets in {describe_partitions(sorted(lost))} have expired or were deleted, so Sluice is restoring them"
         f" from snapshot {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}. The"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Final
@@ -13,6 +13,8 @@ from typing import Final
 from sluice.plan.kafka_types import TopicPartition
 
 Positions = Mapping[TopicPartition, int]
+OffsetMetadata = Mapping[TopicPartition, str]
+"""The metadata that clients committed together with offsets. Offsets without any are left out."""
 _STEM_LENGTH: Final = 100
 _UNSAFE: Final = re.compile(r"[^A-Za-z0-9._-]")
 _NAME: Final = re.compile(r"(?P<stem>.+)-(?P<time>[12]\d{7}t\d{6}z)(?P<suffix>-manual|-[0-9a-f]{4})?", re.ASCII)
@@ -32,6 +34,17 @@ class Snapshot:
     """A time after which the group is known to have been in use; it tells deleted offsets from expired ones."""
     rewound: bool = False
     """Whether positions were replaced by those of later Rewinds; such a snapshot is never stored."""
+    metadata: OffsetMetadata = field(default_factory=dict)
+    is_metadata_dropped: bool = False
+    """Whether the metadata was too large to be stored."""
+
+    def warn_of_metadata(self) -> list[str]:
+        """A warning for those who get these offsets back, if that is without their metadata."""
+        warning = (
+            f"the metadata that the consumers committed with their offsets was too large for snapshot {self.name}, so"
+            " the offsets are committed without it"
+        )
+        return [warning] if self.is_metadata_dropped else []
 
 
 @dataclass(frozen=True)
@@ -42,6 +55,7 @@ class RewoundOffsets:
     at: datetime
     topic_ids: Mapping[str, str]
     positions: Positions
+    metadata: OffsetMetadata = field(default_factory=dict)
 
 
 class SnapshotCause(StrEnum):

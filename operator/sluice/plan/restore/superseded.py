@@ -8,6 +8,7 @@ from typing import Final
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.plan.restore.compaction_limits import CompactionLimits
 from sluice.plan.restore.frozen_plan import RestorePlan
+from sluice.plan.restore.inherited_defaults import drop_lower_limits
 from sluice.plan.restore.progress import Positions
 from sluice.plan.text import describe_partitions, name_items
 
@@ -21,12 +22,13 @@ def choose_compaction_limits(
 ) -> dict[str, CompactionLimits]:
     """By id in the archive, the topics that lose their superseded records. The ``held`` ones keep all.
 
-    A point has only a topic's own settings. For the others, the defaults in ``new_configs`` count, as they will later.
+    Where a topic has no setting, the longer of the old default and that in ``new_configs`` counts, as it will later.
     """
     limits = {}
     for topic in plan.topics:
         if topic.is_compacted and topic.name not in held:
-            config = {**_KAFKAS_DEFAULTS, **new_configs.get(topic.name, {}), **topic.config}
+            new = {**_KAFKAS_DEFAULTS, **new_configs.get(topic.name, {})}
+            config = {**new, **drop_lower_limits(plan.defaults, new), **topic.config}
             lag, retention = int(config[COMPACTION_LAG]), int(config[DELETE_RETENTION])
             day = format_key_day(max(0, plan.point_ms - lag - retention))
             limits[topic.source_id] = CompactionLimits(plan.point_ms - lag if lag > 0 else None, day)

@@ -11,7 +11,8 @@ from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.objects import DeletedTopic, Topic
 from sluice.api.replay_rewind import RESERVED_GROUPS
 from sluice.api.topic import DeletionPolicy
-from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.commit_metadata import carry_metadata
+from sluice.plan.group.snapshot import OffsetMetadata, Positions, Snapshot
 from sluice.plan.times import format_time
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.retention_classes import class_of
@@ -28,15 +29,24 @@ def snapshot_prefix(window: DeletedTopic) -> str:
 
 
 def newer_snapshots(
-    window: DeletedTopic, saved: Mapping[str, Snapshot], committed: Mapping[str, Positions], at: str
+    window: DeletedTopic,
+    saved: Mapping[str, Snapshot],
+    committed: Mapping[str, Positions],
+    metadata: Mapping[str, OffsetMetadata],
+    at: str,
 ) -> dict[str, Snapshot]:
-    """New snapshots of the groups whose offsets in the window's topic have moved. Expired offsets stay in them."""
+    """New snapshots of the groups whose commits in the window's topic have changed. Expired offsets stay in them."""
     name, newer = window.spec.topic_name, {}
     for group, positions in committed.items():
         before = saved[group].positions if group in saved else {}
         now = {**before, **{place: offset for place, offset in positions.items() if place.topic == name}}
-        if now != before and _is_of_applications(group):
-            newer[group] = Snapshot(_name(window.name, group), group, at, {name: window.spec.topic_id}, now)
+        texts_before = saved[group].metadata if group in saved else {}
+        texts = {place: text for place, text in texts_before.items() if place not in positions}
+        texts |= carry_metadata(metadata[group], positions, now)
+        if (now != before or texts != texts_before) and _is_of_applications(group):
+            newer[group] = Snapshot(
+                _name(window.name, group), group, at, {name: window.spec.topic_id}, now, metadata=texts
+            )
     return newer
 
 
@@ -50,6 +60,7 @@ def may_get_window(topic: Topic, cluster: MessagingClusterSpec) -> bool:
 def last_snapshots(
     group: str,
     positions: Positions,
+    metadata: OffsetMetadata,
     topics: Iterable[tuple[Topic, str]],
     windows: Iterable[DeletedTopic],
     at: str,
@@ -63,11 +74,14 @@ def last_snapshots(
         for window in windows
         if is_original(window) and is_open(window)
     } | {(topic.namespace, deleted_topic_name(topic), kafka_name(topic), topic_id) for topic, topic_id in topics}
-    return [
-        (namespace, Snapshot(_name(window, group), group, at, {topic: topic_id}, offsets))
-        for namespace, window, topic, topic_id in sorted(keepers)
-        if (offsets := {place: offset for place, offset in positions.items() if place.topic == topic})
-    ]
+    snapshots = []
+    for namespace, window, topic, topic_id in sorted(keepers):
+        offsets = {place: offset for place, offset in positions.items() if place.topic == topic}
+        if offsets:
+            texts = carry_metadata(metadata, positions, offsets)
+            snapshot = Snapshot(_name(window, group), group, at, {topic: topic_id}, offsets, metadata=texts)
+            snapshots.append((namespace, snapshot))
+    return snapshots
 
 
 def recent_snapshots(window: DeletedTopic, saved: Mapping[str, Snapshot]) -> dict[str, Snapshot]:

@@ -2,6 +2,7 @@
 
 from tests.simulation.kafka.groups import Commit
 from tests.support.commit_metadata import commit_of_streams, read_metadata
+from tests.support.independent_reader import IndependentReader
 from tests.unit.engine.restore.restores import (
     advance,
     archive_kafka,
@@ -15,6 +16,7 @@ from tests.unit.engine.restore.restores import (
 from tests.unit.engine.world import CLUSTER
 
 DAY = 86_400
+ROOT_KEY = bytes([1]) * 32
 
 
 def add_table(kafka):
@@ -43,6 +45,21 @@ async def test_streams_gets_its_metadata_back_and_the_result_lists_groups_that_h
     assert world.kafka.groups["counter"].offsets["orders", 0] == 2
     assert read_metadata(world.kafka, "counter") == read_metadata(lost, "counter")
     assert read_metadata(world.kafka, "parallel") == {}
+
+
+@story
+async def test_a_reader_that_knows_only_the_description_finds_both_and_no_other_metadata(world):
+    add_table(world.kafka)
+    world.kafka.commit("counter", {("orders", 0): commit_of_streams(7, 5000)})
+    world.kafka.commit("parallel", {("orders", 0): Commit(7, "done: 9, 11")})
+    await archive_kafka(world)
+    reader = IndependentReader({name: world.bucket().read(name) for name in world.bucket().objects}, ROOT_KEY)
+    settings, metadata = reader.read_state()
+    assert metadata == {"counter": read_metadata(world.kafka, "counter")}
+    assert "done: 9" not in str(reader.commits)
+    for name in ("orders", "state"):
+        for key in ("cleanup.policy", "retention.ms", "retention.bytes"):
+            assert settings[name][key] == world.kafka.topics[name].setting(key)
 
 
 @story
@@ -96,6 +113,18 @@ async def test_a_table_of_a_point_without_defaults_keeps_its_records_and_the_res
     assert "state were compacted at some time" in warning
     assert "makes the retention unlimited" in warning
     assert await read_later(world, "state", 15) == read_records(lost, "state")
+
+
+@story
+async def test_updates_within_the_old_default_compaction_lag_are_restored(world):
+    world.kafka.static_config["log.cleaner.min.compaction.lag.ms"] = str(DAY * 1000)
+    world.kafka.create_topic("state", 1, {"cleanup.policy": "compact"})
+    world.kafka.produce("state", 0, (b"ann", b"1"), (b"ann", b"2"))
+    await archive_kafka(world)
+    lost = await lose_everything(world)
+    await advance(world)
+    assert read_records(world.kafka, "state") == read_records(lost, "state")
+    assert world.kafka.topics["state"].number("min.compaction.lag.ms") == DAY * 1000
 
 
 @story

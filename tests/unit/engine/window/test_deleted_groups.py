@@ -9,6 +9,8 @@ from sluice.engine.group.deletion import DeletionStep
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.steps import DepartureReason
+from tests.simulation.kafka import Commit
+from tests.support.commit_metadata import read_metadata
 from tests.unit.engine.window.windows import (
     ORDERS,
     commit,
@@ -51,6 +53,21 @@ async def test_the_offsets_come_back_with_the_topic(world: World, order: str) ->
         else:
             commit(world, offset := 70)
     assert await restored_offsets(world) == {ORDERS: offset}
+
+
+@pytest.mark.parametrize("has_expired", [False, True])
+async def test_the_last_metadata_comes_back_with_the_offsets(world, has_expired):
+    key = await put_used_topic(world)
+    world.delete(key)
+    await settle_all(world)
+    world.kafka.commit("billing", {ORDERS: Commit(40, "done: 42")})
+    if has_expired:
+        await settle_all(world, days=1)
+        world.kafka.delete_group("billing", "expiry")
+    else:
+        await delete_group(world)
+    assert await restored_offsets(world) == {ORDERS: 40}
+    assert read_metadata(world.kafka, "billing") == {ORDERS: "done: 42"}
 
 
 async def test_a_group_that_was_deleted_long_before_stays_deleted(world: World) -> None:

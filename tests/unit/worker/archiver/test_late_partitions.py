@@ -158,3 +158,17 @@ def test_a_topic_whose_transactions_overlap_and_take_an_hour_joins_the_points(is
         point = history.complete(taken, groups, {place: minute // 30 * 30 - 30}, ())
     assert find_ends(point) == {"sink": [90]}
     assert 60 <= point.groups["group"][place] <= 90
+
+
+def test_offsets_that_go_back_get_the_metadata_of_that_survey_and_never_a_later_one():
+    history = PointHistory()
+    moving, idle, rewound, new = (PartitionId("id", number) for number in range(4))
+    surveys = {"earlier": {moving: 1, idle: 2, rewound: 3}, "later": {moving: 4, idle: 2, rewound: 0, new: 5}}
+    for number, (text, offsets) in enumerate(surveys.items()):
+        groups = {"group": offsets}
+        metadata = {"group": dict.fromkeys(offsets, text)}
+        topic = TopicAtPoint("id", "sink", 3, {}, [0] * 4, [5 + number] * 4)
+        taken = RestorePoint(number, [topic], groups, streams_metadata=metadata)
+        point = history.complete(taken, groups, {moving: 5} if number else {}, (), metadata)
+    assert point.groups == {"group": {moving: 1, idle: 2, rewound: 0, new: 0}}
+    assert point.streams_metadata == {"group": {moving: "earlier", idle: "earlier"}}

@@ -20,6 +20,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.tenants import find_tenant_error
 from sluice.journal.rewind_positions import read_marked_positions
 from sluice.kafka.errors import KafkaError
+from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.group.offset_notices import is_being_rewound, moved_to_start_notice
 from sluice.plan.read_only import is_read_only
@@ -63,13 +64,15 @@ async def _check_group(context: Context, job: ReplayJob) -> bool:
     admin = await context.clusters.connect(job.spec.cluster_ref, job.namespace)
     if not (await admin.describe_groups([rewind.group]))[rewind.group].empty:
         return False
-    positions = (await read_marked_positions(admin, rewind.group)).positions
+    found = await read_marked_positions(admin, rewind.group)
+    positions = found.positions
     topics = await admin.describe_topics(sorted({p.topic for p in positions} - list_declared_topics(context, job)))
     firsts = await admin.earliest_offsets(rewind_partitions(rewind, positions, None, topics), topics)
     behind = {place: positions[place] for place, first in firsts.items() if positions[place] < first}
     # A short job may have started, committed and ended since the offsets were read.
     if behind and behind.items() <= (await read_marked_positions(admin, rewind.group)).positions.items():
-        await admin.alter_group_offsets(rewind.group, {place: firsts[place] for place in behind})
+        starts = {place: firsts[place] for place in behind}
+        await admin.alter_group_offsets(rewind.group, starts, carry_metadata(found.metadata, behind, starts))
         ends = {place: PartitionEnds(firsts[place], firsts[place]) for place in behind}
         notice = moved_to_start_notice(behind, ends, (), context.clock())
         publish_replay_event(context, job, notice.message, "Warning", Reason.POSITION_OUT_OF_RANGE)

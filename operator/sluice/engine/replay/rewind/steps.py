@@ -40,7 +40,8 @@ from sluice.journal.snapshot_lookup import look_up_snapshots
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.feature_support import require_support
-from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.commit_metadata import carry_metadata
+from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.group.snapshot_choice import NoSnapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.ownership import find_owners
@@ -131,7 +132,8 @@ async def move_group(job: ReplayJob, move: RewindMove) -> ReplayReport:
             await move.ledger.store_snapshot(snapshot_key(job.namespace, plan.snapshot), _take_snapshot(move))
         await ReplayAudit(context).record_start(job, plan.hash)
         try:
-            await move_positions(move.admin, plan.group, {m.place: m.after for m in plan.moved}, move.entry.mark)
+            after = {moved.place: moved.after for moved in plan.moved}
+            await move_positions(move.admin, plan.group, after, move.entry.mark, plan.metadata)
         except KafkaError as error:
             if error.code not in ACTIVE:
                 raise
@@ -145,7 +147,10 @@ def _take_snapshot(move: RewindMove) -> Snapshot:
     names = {place.topic for place in observed.positions} & set(observed.topics)
     ids = {name: observed.topics[name].id for name in sorted(names)}
     kept = {place: offset for place, offset in observed.positions.items() if place.topic in ids}
-    return Snapshot(move.plan.snapshot, move.plan.group, format_time(move.context.clock()), ids, kept)
+    metadata = carry_metadata(observed.metadata, observed.positions, kept)
+    return Snapshot(
+        move.plan.snapshot, move.plan.group, format_time(move.context.clock()), ids, kept, metadata=metadata
+    )
 
 
 class RewindSteps:
@@ -220,7 +225,7 @@ class RewindSteps:
         if isinstance(snapshot, NoSnapshot):
             return report_rewind_refused(job, snapshot.why)
         declared = list_declared_topics(self._context, job)
-        observed = await observe_rewind(admin, rewind, found.positions, snapshot, declared, times=False)
+        observed = await observe_rewind(admin, rewind, found, snapshot, declared, times=False)
         if (why := new_group_offsets.explain_refused_rewind(rewind, observed)) is not None:
             return report_rewind_refused(
                 job, why + ("" if observed.positions else describe_mistaken_name(self._context, job))
@@ -233,7 +238,7 @@ class RewindSteps:
         plan = _find_current_plan(entry, RewindState.PLANNED, observed)
         if plan is None:
             if rewind.to.time is not None:
-                observed = await observe_rewind(admin, rewind, found.positions, snapshot, declared)
+                observed = await observe_rewind(admin, rewind, found, snapshot, declared)
             cluster = cluster_key(job.spec.cluster_ref, job.namespace)
             deleted = new_group_offsets.find_deleted_records(rewind, observed)
             archive = await find_archive_with(self._context, cluster, observed.topics, deleted)
@@ -278,13 +283,14 @@ class RewindSteps:
     ) -> RewindMove | ReplayReport:
         if (why := explain_expired_request(job, self._context.clock())) is not None:
             return report_rewind_refused(job, why)
-        observed = await observe_for_undo(admin, done, found.positions)
+        observed = await observe_for_undo(admin, done, found)
         if (who := describe_busy_group(observed.group, observed.members)) is not None:
             return self._wait(job, who) or report_rewind_refused(job, f"{who}: {_STOP_THEM}")
         plan = _find_current_plan(entry, RewindState.UNDOING, observed)
         await read_fresh(self._context, job)
         if plan is None or entry is None:
-            plan = new_group_offsets.plan_undo(done, observed, self._context.clock())
+            saved = (await ledger.snapshots(job.namespace, [done.snapshot], ())).get(done.snapshot)
+            plan = new_group_offsets.plan_undo(done, replace(observed, snapshot=saved), self._context.clock())
             entry = self._build_entry(job, RewindState.UNDOING, plan)
             await ledger.write(entry)
         return RewindMove(self._context, admin, ledger, entry, plan, observed)
@@ -360,7 +366,7 @@ def describe_mistaken_name(context: Context, job: ReplayJob) -> str:
 async def observe_rewind(
     admin: KafkaAdmin,
     rewind: Rewind,
-    positions: Positions,
+    found: MarkedPositions,
     snapshot: Snapshot | None,
     declared: Iterable[str] = (),
     *,
@@ -372,6 +378,7 @@ async def observe_rewind(
         KafkaRefusedError: Sluice may not describe a topic that the Rewind names, or else one that is ``declared`` in
             the ConsumerGroup. Kafka silently leaves such a topic out of the group's offsets.
     """
+    positions = found.positions
     names = {place.topic for place in (*positions, *(snapshot.positions if snapshot else ()))}
 
     def places(topics: Topics) -> Sequence[TopicPartition]:
@@ -380,22 +387,22 @@ async def observe_rewind(
 
     time_ms = None if rewind.to.time is None or not times else milliseconds(rewind.to.time)
     named = names | ({topic.topic for topic in rewind.topics} or set(declared))
-    return await _observe(admin, rewind.group, positions, named, places, time_ms, snapshot)
+    return await _observe(admin, rewind.group, found, named, places, time_ms, snapshot)
 
 
-async def observe_for_undo(admin: KafkaAdmin, done: RewindPlan, positions: Positions) -> RewindInput:
+async def observe_for_undo(admin: KafkaAdmin, done: RewindPlan, found: MarkedPositions) -> RewindInput:
     """Observe the group, and the partitions that the Rewind ``done`` has moved, in order to plan its undo."""
 
     def places(topics: Topics) -> Sequence[TopicPartition]:
         return [move.place for move in done.moved if partition_exists(move.place, topics)]
 
-    return await _observe(admin, done.group, positions, done.topic_ids, places, None, None)
+    return await _observe(admin, done.group, found, done.topic_ids, places, None, None)
 
 
 async def _observe(
     admin: KafkaAdmin,
     name: str,
-    positions: Positions,
+    found: MarkedPositions,
     names: Iterable[str],
     places: Callable[[Topics], Sequence[TopicPartition]],
     time_ms: int | None,
@@ -418,4 +425,4 @@ async def _observe(
         )
         for place in chosen
     }
-    return RewindInput(group, members, positions, topics, bounds, snapshot)
+    return RewindInput(group, members, found.positions, topics, bounds, snapshot, metadata=found.metadata)

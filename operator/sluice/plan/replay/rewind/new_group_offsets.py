@@ -13,7 +13,8 @@ from sluice.api.choices import OnExpired
 from sluice.api.group_snapshots import GroupSnapshotAt, SnapshotAt
 from sluice.api.replay_rewind import RESERVED_GROUPS, SHOWN, Edge, Rewind, RewindStatus, RewoundPosition
 from sluice.manifests.names import content_hash
-from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.commit_metadata import carry_metadata
+from sluice.plan.group.snapshot import OffsetMetadata, Positions, Snapshot
 from sluice.plan.group.snapshot_choice import (
     Reference,
     describe_chosen_snapshot,
@@ -55,6 +56,7 @@ class RewindInput:
 
     ``bounds`` covers the partitions of `rewind_partitions` and `untouched_partitions`. ``archive`` has records at the
     goal that Kafka has deleted. ``has_changelogs`` shows that the group belongs to a Kafka Streams application.
+    ``metadata`` is that of ``positions``. For an undo, ``snapshot`` is the Rewind's own.
     """
 
     group: GroupDescription
@@ -65,6 +67,7 @@ class RewindInput:
     snapshot: Snapshot | None = None
     archive: str | None = None
     has_changelogs: bool = False
+    metadata: OffsetMetadata = field(default_factory=dict, kw_only=True)
 
 
 @dataclass(frozen=True)
@@ -93,6 +96,8 @@ class RewindPlan:
     warnings: tuple[str, ...] = ()
     skipped: int | None = None
     """The number of existing, unread offsets that the group will skip; None in plans of earlier releases."""
+    metadata: OffsetMetadata = field(default_factory=dict)
+    """The metadata to commit with the new offsets."""
 
     @property
     def moved(self) -> tuple[PositionMove, ...]:
@@ -261,12 +266,30 @@ def explain_refused_rewind(rewind: Rewind, observed: RewindInput) -> str | None:
         return f"every topic in which group {group} has committed offsets was deleted, so there is nothing to move"
     if snapshot is not None and (why := _explain_outdated_snapshot(rewind, snapshot, observed, places)) is not None:
         return why
-    if sum(_ENTRY_BYTES + len(group) + len(place.topic) for place in places) > MAX_COMMIT_BYTES:
+    if _measure_commit(group, places, observed) > MAX_COMMIT_BYTES:
         return (
             f"Kafka can't commit the offsets of {format_count(len(places), 'partition')} in one request: split the "
             "partitions among several ReplayJobs with spec.rewind.topics"
         )
     return None
+
+
+def _measure_commit(group: str, places: Iterable[TopicPartition], observed: RewindInput) -> int:
+    """The bytes of the commit of a Rewind or of its undo, at most."""
+    saved = observed.snapshot.metadata if observed.snapshot is not None else {}
+    size = 0
+    for place in places:
+        size += _ENTRY_BYTES + len(group) + len(place.topic)
+        size += max(len(saved.get(place, "").encode()), len(observed.metadata.get(place, "").encode()))
+    return size
+
+
+def _choose_metadata(moves: Iterable[PositionMove], observed: RewindInput) -> OffsetMetadata:
+    """The metadata for the offsets that change: the snapshot's, if there is one, and otherwise the group's."""
+    after = {move.place: move.after for move in moves if move.before != move.after}
+    if observed.snapshot is not None:
+        return carry_metadata(observed.snapshot.metadata, observed.snapshot.positions, after)
+    return carry_metadata(observed.metadata, observed.positions, after)
 
 
 def _explain_outdated_snapshot(
@@ -305,6 +328,7 @@ def plan_rewind(rewind: Rewind, job: str, observed: RewindInput, now: datetime) 
     at = rewind.to.snapshot_at
     warnings = [
         *([describe_chosen_snapshot(observed.snapshot, at.time)] if at and observed.snapshot else []),
+        *(observed.snapshot.warn_of_metadata() if observed.snapshot else []),
         *_warn_of_start(rewind, observed, places),
         *_warn_of_ends(rewind, notes),
         *_warn_of_untouched(rewind, observed),
@@ -313,7 +337,9 @@ def plan_rewind(rewind: Rewind, job: str, observed: RewindInput, now: datetime) 
     ]
     ids = _ids(observed.topics, (move.place for move in moves))
     skipped = sum(notes.skipped.values())
-    plan = RewindPlan(rewind.group, now, "", tuple(moves), ids, tuple(warnings), skipped)
+    plan = RewindPlan(
+        rewind.group, now, "", tuple(moves), ids, tuple(warnings), skipped, _choose_metadata(moves, observed)
+    )
     return RewindPlanResult(replace(plan, snapshot=rewind_snapshot_name(job, plan)))
 
 
@@ -337,7 +363,7 @@ def plan_undo(done: RewindPlan, observed: RewindInput, now: datetime) -> RewindP
             moves.append(PositionMove(place, at, after))
             if at is not None and at > max(after, move.after):
                 again.append(at - max(after, move.after))
-    messages = []
+    messages = observed.snapshot.warn_of_metadata() if observed.snapshot else []
     if gone:
         messages.append(
             f"the offsets in {describe_partitions(gone)} aren't moved, because the topic was deleted or created again "
@@ -360,7 +386,12 @@ def plan_undo(done: RewindPlan, observed: RewindInput, now: datetime) -> RewindP
         )
     ids = _ids(observed.topics, (move.place for move in moves))
     return replace(
-        done, planned_at=now.replace(microsecond=0), moves=tuple(moves), topic_ids=ids, warnings=tuple(messages)
+        done,
+        planned_at=now.replace(microsecond=0),
+        moves=tuple(moves),
+        topic_ids=ids,
+        warnings=tuple(messages),
+        metadata=_choose_metadata(moves, observed),
     )
 
 
