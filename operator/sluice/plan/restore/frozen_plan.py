@@ -21,6 +21,7 @@ from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMA
 from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
 from sluice.plan.restore.inherited_defaults import keep_possible_table, warn_of_unknown_defaults
 from sluice.plan.restore.sizes import ArchivedBytes, expect_sizes
+from sluice.plan.restore.unread_records import find_first_unread
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_ms, format_time, to_utc
 from sluice.plan.topic.record_lifetime import REMOTE_STORAGE
@@ -239,6 +240,7 @@ def make_restore_plan(
     at_point = choose_topics(chosen.point, newest.point, journal)
     # The newest point has the default policy for a topic that only the chosen one has under a hold.
     defaults = {} if chosen.point.defaults is None else {**(newest.point.defaults or {}), **chosen.point.defaults}
+    first_unread = find_first_unread(chosen.point)
     topics = [
         _add_sizes(
             RestoredTopic(
@@ -260,6 +262,7 @@ def make_restore_plan(
             ),
             topic,
             coverage[topic.topic_id].archived,
+            first_unread,
             is_held=topic.name in held,
         )
         for topic in at_point
@@ -332,11 +335,18 @@ def describe_holes(holes: Iterable[ArchiveHole]) -> str:
 
 
 def _add_sizes(
-    topic: RestoredTopic, at_point: TopicAtPoint, archived: Mapping[int, ArchivedBytes], *, is_held: bool
+    topic: RestoredTopic,
+    at_point: TopicAtPoint,
+    archived: Mapping[int, ArchivedBytes],
+    first_unread: Mapping[PartitionId, int],
+    *,
+    is_held: bool,
 ) -> RestoredTopic:
     is_compacted = topic.is_compacted and not is_held
     had_less_on_disk = topic.had_tiered_storage or (topic.was_compacted and not is_compacted)
-    sizes, is_estimated = expect_sizes(at_point, archived, is_compacted=is_compacted, had_less_on_disk=had_less_on_disk)
+    sizes, is_estimated = expect_sizes(
+        at_point, archived, first_unread, is_compacted=is_compacted, had_less_on_disk=had_less_on_disk
+    )
     archived_bytes = sum(stored.size for stored in archived.values())
     return replace(topic, sizes=sizes, is_size_estimated=is_estimated, archived_bytes=archived_bytes)
 

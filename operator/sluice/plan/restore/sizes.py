@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
-from sluice.plan.archive.commits import TopicAtPoint
+from sluice.plan.archive.commits import PartitionId, TopicAtPoint
+
+_CERTAIN_PERCENT: Final = 10
+"""A size remains certain enough to refuse a restore if unread records add at most so much to it."""
 
 
 class ArchivedBytes(NamedTuple):
@@ -26,13 +29,20 @@ class ExpectedSizes(NamedTuple):
 
 
 def expect_sizes(
-    topic: TopicAtPoint, archived: Mapping[int, ArchivedBytes], *, is_compacted: bool, had_less_on_disk: bool
+    topic: TopicAtPoint,
+    archived: Mapping[int, ArchivedBytes],
+    first_unread: Mapping[PartitionId, int],
+    *,
+    is_compacted: bool,
+    had_less_on_disk: bool,
 ) -> ExpectedSizes:
     """The sizes of a topic's partitions after a restore. ``archived`` has those with records, by number.
 
     The archive has a compacted topic's whole history, of which workers leave out superseded records. Kafka's size
     includes aborted records, and deleted ones in the oldest segment. It is no limit if Kafka ``had_less_on_disk`` than
     is restored: records were only in tiered storage, or the cleaner had removed some that workers don't leave out.
+
+    From a group's ``first_unread`` offset on, workers leave out nothing, which adds up to Kafka's size again.
     """
     in_kafka = () if had_less_on_disk else topic.sizes
     sizes, is_estimated = [], False
@@ -41,4 +51,25 @@ def expect_sizes(
         if size and (is_compacted or not is_exact):
             size, is_estimated = (min(size, in_kafka[number]), is_estimated) if in_kafka else (size, True)
         sizes.append(size)
+    if is_compacted:
+        unread = [_estimate_unread(topic, number, archived, size, first_unread) for number, size in enumerate(sizes)]
+        is_estimated = is_estimated or sum(unread) * 100 > sum(sizes) * _CERTAIN_PERCENT
+        sizes = [size + more for size, more in zip(sizes, unread, strict=True)]
     return ExpectedSizes(sizes, is_estimated)
+
+
+def _estimate_unread(
+    topic: TopicAtPoint,
+    number: int,
+    archived: Mapping[int, ArchivedBytes],
+    compacted_size: int,
+    first_unread: Mapping[PartitionId, int],
+) -> int:
+    """The bytes that unread records may add to a compacted partition."""
+    end = topic.ends[number]
+    lag = end - first_unread.get(PartitionId(topic.topic_id, number), end)
+    if lag <= 0 or number not in archived:
+        return 0
+    history = archived[number].size
+    share = history * lag // (end - topic.starts[number])
+    return min(share, compacted_size, history - compacted_size)

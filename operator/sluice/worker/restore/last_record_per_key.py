@@ -20,6 +20,7 @@ from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.plan.restore.compaction_limits import CompactionLimits
+from sluice.plan.restore.unread_records import BoundarySearch
 from sluice.worker.restore.join_chunks_across_commits import JoinedBatches
 from sluice.worker.restore.options import RestoreOptions
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
@@ -100,14 +101,18 @@ class _LastOffsets:
 class CompactedScan:
     """The scan of a partition's offsets ``[start, end)``, which has ``reached`` one of them.
 
-    Old tombstones below ``tombstones_end`` are left out too. That is right only if nobody has their keys' values.
+    All records from ``boundary`` on are kept without a scan, and supersede nothing (see `unread_records`). Old
+    tombstones below ``tombstones_end`` are left out too. That is right only if nobody has their keys' values.
     """
 
-    def __init__(self, place: PartitionId, start: int, end: int, limits: CompactionLimits, tombstones_end: int) -> None:
+    def __init__(
+        self, place: PartitionId, start: int, end: int, limits: CompactionLimits, tombstones_end: int, boundary: int
+    ) -> None:
         self.start, self.end, self.reached = start, end, start
+        self.boundary = min(boundary, end)
         self._limits, self._tombstones_end = limits, tombstones_end
         where = f"partition {place.partition} of the topic with the id {place.topic_id}"
-        self._selection = PartitionSelection(end, None, None, sys.maxsize, where)
+        self._selection = PartitionSelection(self.boundary, None, None, sys.maxsize, where)
         self._last = _LastOffsets()
         self._without_key: list[Ints] = []
         self._without_key_count = 0
@@ -131,7 +136,9 @@ class CompactedScan:
             for columns, in_range in self._selection.opened_in_parts(group, batches.first) if group else ():
                 if self.reached < self.end:
                     self._add_records(columns, np.flatnonzero(in_range))
-        self.reached = max(self.reached, batches.end)
+        self.reached = max(self.reached, min(batches.end, self.boundary))
+        if self.reached >= self.boundary:
+            self.keep_until(self.end)
 
     def keep_until(self, offset: int) -> None:
         """Keep all records before ``offset`` that weren't scanned. Damaged or missing ones may be back for the copy."""
@@ -171,10 +178,14 @@ class CompactedScan:
 
 
 class KeyScans:
-    """One round of scans: those that are ``running``, and the ``results`` of the others."""
+    """One round of scans: those that are ``running``, and the ``results`` of the others.
+
+    The ``searches`` for the partitions' boundaries come before the first round, and serve all rounds.
+    """
 
     def __init__(self, options: RestoreOptions) -> None:
         self._compacted, self._most_keys = options.compacted, options.most_keys
+        self.searches: dict[PartitionId, BoundarySearch] = {}
         self.running: dict[PartitionId, CompactedScan] = {}
         self.results: dict[PartitionId, KeptRecords] = {}
         self._size = 0
@@ -185,7 +196,9 @@ class KeyScans:
         """Forget the former round, and scan these ranges."""
         self.results, self._size = {}, 0
         self.running = {
-            place: CompactedScan(place, *span, self._compacted[place.topic_id], tombstone_ends[place])
+            place: CompactedScan(
+                place, *span, self._compacted[place.topic_id], tombstone_ends[place], self.searches[place].boundary
+            )
             for place, span in ranges.items()
         }
 

@@ -17,14 +17,16 @@ from typing import TYPE_CHECKING, Final
 
 from sluice.archive.chain import amendment_name
 from sluice.archive.chunk_walk import ChunkWalk, DamagedOffsets
-from sluice.archive.errors import ArchiveError
+from sluice.archive.errors import ArchiveError, DamagedArchiveError
+from sluice.archive.sealing import TAG_BYTES
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.record_errors import DoubtError
 from sluice.plan.archive.amendments import Amendments
-from sluice.plan.archive.commits import Chunk, PartitionId
+from sluice.plan.archive.commits import Chunk, PartitionId, RestorePoint
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, DamagedRange, RestoreNote
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
+from sluice.plan.restore.unread_records import BoundarySearch, find_first_unread
 from sluice.worker.assignment import ArchiveReading, Assignment
 from sluice.worker.chunk_batches import find_batches
 from sluice.worker.errors import ArchiveOutageError
@@ -225,14 +227,64 @@ class RestoreSource:
                 self._tell(place, RestoreNote(kept.end, has_too_many_keys=kept.end < ranges[place][1]))
             await self._copy({place: (ranges[place][0], kept.end) for place, kept in scanned.items()}, commit, scanned)
         else:
+            if new := {place: span for place, span in ranges.items() if place not in scans.searches}:
+                scans.searches |= await self._begin_searches(new, commit)
+            await self._find_boundaries({place: scans.searches[place] for place in ranges}, commit)
             scans.begin_round(ranges, {place: self._find_tombstones_end(place) for place in ranges})
 
     def _find_tombstones_end(self, place: PartitionId) -> int:
         return self._partitions[place].tombstones_end
 
+    def _find_first_unread(self, point: RestorePoint) -> Mapping[PartitionId, int]:
+        return find_first_unread(point)
+
+    async def _begin_searches(self, ranges: _Ranges, commit: int) -> dict[PartitionId, BoundarySearch]:
+        """Start at the groups' offsets in the restore point. If that can't be read, all records are kept."""
+        searches = {place: BoundarySearch(start, end, None) for place, (start, end) in ranges.items()}
+        try:
+            point = (await self._repository.catalog.read_commit(commit)).point
+        except DamagedArchiveError:  # the copy reports it, if the commit has records that are needed
+            return searches
+        if point is None:
+            return searches
+        unread = self._find_first_unread(point)
+        for topic in point.topics:
+            for number, point_end in enumerate(topic.ends):
+                if (place := PartitionId(topic.topic_id, number)) in ranges:
+                    start, end = ranges[place]
+                    size = topic.sizes[number] if topic.sizes else None
+                    # The size says nothing about records after the restore point.
+                    searches[place] = BoundarySearch(max(start, unread.get(place, end)), min(end, point_end), size)
+        return searches
+
+    async def _find_boundaries(self, searches: Mapping[PartitionId, BoundarySearch], commit: int) -> None:
+        """Run the searches to their ends. This reads commits, but no packs."""
+        ranges = {
+            place: (search.reached, search.end) for place, search in searches.items() if search.reached < search.end
+        }
+        if not ranges:
+            return
+        walk = await self._repository.catalog.walk_for_restore(ranges, commit)
+        tell_at = time.monotonic() + _FLUSH_SECONDS
+        async with aclosing(walk.by_commit()) as commits:
+            async for parts in commits:
+                for part in parts:
+                    if isinstance(part, Chunk):
+                        searches[part.place].add(part.first, part.end, part.size - TAG_BYTES)
+                if time.monotonic() >= tell_at:  # or else the session would take the search for a stall
+                    tell_at = time.monotonic() + _FLUSH_SECONDS
+                    for place in searches:
+                        self._tell(place, RestoreNote(self._partitions[place].offset))
+        for place in ranges:
+            searches[place].reached = searches[place].end
+
     async def _scan(self, scans: KeyScans, commit: int) -> None:
         """Run a round's scans to their ends. Damage is left to the copy, which meets it too."""
-        ranges = {place: (scan.reached, scan.end) for place, scan in scans.running.items()}
+        ranges = {
+            place: (scan.reached, scan.boundary)
+            for place, scan in scans.running.items()
+            if scan.reached < scan.boundary
+        }
         offsets = {place: start for place, (start, _) in ranges.items()}
         walk = await self._repository.catalog.walk_for_restore(ranges, commit)
         joiner, flush_at = ChunkJoiner(self._amendments.erased, scans.add), time.monotonic() + _FLUSH_SECONDS

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from sluice.archive.chain import commit_name
 from sluice.concurrent_tasks import run_concurrently
-from sluice.plan.archive.commits import GapCause, PartitionId
+from sluice.plan.archive.commits import GapCause, PartitionId, RestorePoint
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.worker.assignment import ArchiveReading, Assignment
@@ -188,6 +188,10 @@ class StandbySource(RestoreSource):
     def _find_tombstones_end(self, place: PartitionId) -> int:
         """Keep all tombstones, because any group of the primary may have read the values that they delete."""
         return 0
+
+    def _find_first_unread(self, point: RestorePoint) -> Mapping[PartitionId, int]:
+        """Keep all that the primary may still have, because its groups can start or move anywhere later."""
+        return dict.fromkeys(self._partitions, 0)
 
     def _queue_batches(self, batches: JoinedBatches, kept: KeptRecords | None) -> None:
         super()._queue_batches(batches, kept)

@@ -409,9 +409,9 @@ async def test_a_long_scan_outlasts_a_short_outage_of_the_bucket(world):
 @story
 async def test_a_group_that_is_behind_still_gets_an_old_tombstone(world):
     days = [[(b"c", b"1"), (b"c", None), B1, A1, NO_B, A2], [], []]
-    assert await restore_state(world, COMPACT, days, {"behind": 3, "new": 0, "done": 6}) == [NO_B, A2]
-    unconsumed = [read_unconsumed(world.kafka, group)["state", 0] for group in ("behind", "new", "done")]
-    assert unconsumed == [[None, b"2"], [None, b"2"], []]
+    assert await restore_state(world, COMPACT, days, {"behind": 3, "done": 6}) == [B1, A1, NO_B, A2]
+    unconsumed = [read_unconsumed(world.kafka, group)["state", 0] for group in ("behind", "done")]
+    assert unconsumed == [[b"1", None, b"2"], []]
 
 
 @story

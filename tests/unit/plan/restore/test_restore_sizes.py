@@ -56,7 +56,8 @@ def judge(plan, *free, replicas=3):
 def test_a_size_is_an_estimate_unless_the_archive_or_the_lost_kafka_has_told_it(in_kafka, is_exact, kind, expected):
     topic, archived = TopicAtPoint("id", "t", 1, {}, [0], [9], in_kafka), {0: ArchivedBytes(600, is_exact)}
     assert (
-        expect_sizes(topic, archived, is_compacted=kind == "compacted", had_less_on_disk=kind == "tiered") == expected
+        expect_sizes(topic, archived, {}, is_compacted=kind == "compacted", had_less_on_disk=kind == "tiered")
+        == expected
     )
 
 

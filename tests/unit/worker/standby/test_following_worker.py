@@ -336,10 +336,18 @@ async def test_a_fill_leaves_out_superseded_records_but_no_tombstone(sites):
     sites.write("abab")
     sites.primary.produce("orders", 0, NewRecord("a", None))
     await sites.archive()
+    for _ in range(3):
+        sites.write("z" * 50)
+        await sites.archive()
+    sites.primary.set_config("orders", {"cleanup.policy": "compact"})
+    sites.primary.topics["orders"].partitions[0].roll()
+    sites.primary.clean()
+    await sites.archive()
     sites.plan_fill()
     sites.set_options(compacted={sites.primary.topics["orders"].id: CompactionLimits(None, "9999-01-01")})
     sites.write("cc")
     await sites.archive()
     await sites.catch_up()
 
-    assert [r.value for r in sites.standby.topics["orders"].partitions[0].records()] == [b"3", None, b"5", b"6"]
+    records = sites.standby.topics["orders"].partitions[0].records()
+    assert [record.value for record in records if record.key != b"z"] == [b"3", None, b"155", b"156"]
