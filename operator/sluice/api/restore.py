@@ -95,7 +95,7 @@ class RestoredTopicSize(Model):
     )
     estimated: bool | None = Field(
         default=None,
-        description="True if the size is estimated from the archive alone, and may be inaccurate. An estimated size never blocks a restore.",
+        description="True if the size is estimated from the archive alone, or includes many unread updates of a compacted topic, and may be inaccurate. An estimated size never blocks a restore.",
     )
     tiered: bool | None = Field(
         default=None,

@@ -4424,8 +4424,8 @@ spec:
                           format: int64
                         estimated:
                           type: boolean
-                          description: True if the size is estimated from the archive alone, and may be inaccurate. An estimated
-                            size never blocks a restore.
+                          description: True if the size is estimated from the archive alone, or includes many unread updates
+                            of a compacted topic, and may be inaccurate. An estimated size never blocks a restore.
                         tiered:
                           type: boolean
                           description: True if the topic is restored into tiered storage, so that it doesn't have to fit on
