@@ -44,7 +44,7 @@ async def wait_for_objects(regions: Regions) -> None:
     waiting = [Key(body["kind"], world.namespace, body["metadata"]["name"]) for body in regions.objects]
 
     async def are_ready() -> bool:
-        waiting[:] = [key for key in waiting if _find_condition(await world.status(key), "Ready") != "True"]
+        waiting[:] = [key for key in waiting if not _is_ready(await world.status(key))]
         return not waiting
 
     await regions.wait(are_ready, lambda: f"these objects are ready: {waiting}")
@@ -69,19 +69,19 @@ async def wait_until_protected(regions: Regions, recovery: Recovery) -> None:
 
 async def switch_over(regions: Regions, stop_clients: StopClients) -> RecoveryReports:
     """Switch over while the clients are running, and then stop them."""
-    archive = await regions.primary.world.status(regions.primary.archive)
     output = await regions.standby.run_command("standby", "switchover", CLUSTER)
     await regions.finish_promotion()
     await stop_clients()
+    archive = await _list_archive_gaps(regions.standby)
     await regions.close(regions.primary)
     return await _collect_reports(regions.primary, archive, output)
 
 
 async def fail_over(regions: Regions, stop_clients: StopClients) -> RecoveryReports:
     """Kill the primary's broker, writer and operator, and promote the standby."""
-    archive = await regions.primary.world.status(regions.primary.archive)
     await regions.primary.fail()
     await stop_clients()
+    archive = await _list_archive_gaps(regions.primary)
     output = await regions.standby.run_command("standby", "failover", CLUSTER, "--reason", "benchmark")
     await regions.finish_promotion()
     return await _collect_reports(regions.primary, archive, output)
@@ -89,9 +89,9 @@ async def fail_over(regions: Regions, stop_clients: StopClients) -> RecoveryRepo
 
 async def restore(regions: Regions, stop_clients: StopClients) -> RecoveryReports:
     """Kill the primary's broker, writer and operator, and restore its archive in a new region."""
-    archive = await regions.primary.world.status(regions.primary.archive)
     await regions.primary.fail()
     await stop_clients()
+    archive = await _list_archive_gaps(regions.primary)
     await regions.close()
     region = await regions.start_region(restores=True)
     regions.primary = region
@@ -117,20 +117,31 @@ RECOVERIES: Final[dict[Recovery, Callable[[Regions, StopClients], Awaitable[Reco
 
 
 async def _collect_reports(
-    region: Region, archive: Body, output: str = "", confirmed: Sequence[str] = ()
+    region: Region, archive: Sequence[str], output: str = "", confirmed: Sequence[str] = ()
 ) -> RecoveryReports:
     status = (await region.world.status(region.world.cluster))["restore"]
     return RecoveryReports(
-        without_gaps=_find_condition(archive, "WithoutGaps"),
+        archive=archive,
         messages=[status["message"], *status.get("warnings", ()), *output.splitlines()],
         incomplete=status.get("standby", {}).get("incomplete", []),
         confirmed=confirmed,
     )
 
 
+async def _list_archive_gaps(region: Region) -> list[str]:
+    """The gaps in the bucket. The Archive's ``WithoutGaps`` condition reports them too, but later than a round ends."""
+    catalog = (await region.open_archive()).catalog
+    await catalog.refresh()
+    gaps = []
+    for topic in await catalog.topics():
+        for partition, extent in (await catalog.extents(topic.topic_id)).items():
+            gaps += [f"{gap.first} to {gap.end - 1} of {topic.name}-{partition}" for gap in extent.gaps]
+    return gaps
+
+
 async def _list_topics(region: Region) -> set[str]:
     return {name for name in await region.world.admin.describe_topics() if not name.startswith(("sluice-", "__"))}
 
 
-def _find_condition(status: Body, type_: str) -> str | None:
-    return next((one["status"] for one in status.get("conditions", ()) if one["type"] == type_), None)
+def _is_ready(status: Body) -> bool:
+    return any(one["type"] == "Ready" and one["status"] == "True" for one in status.get("conditions", ()))

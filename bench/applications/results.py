@@ -24,13 +24,13 @@ class RecoveryReports:
     """Sluice's own reports about a recovery.
 
     Attributes:
-        without_gaps: the status of the Archive's condition just before the recovery.
+        archive: the gaps in the previous primary's archive.
         messages: the result, its warnings, and the output of the command.
         incomplete: the topics that a promotion reports as incomplete.
         confirmed: the entries that a restore required in ``allowMissing``.
     """
 
-    without_gaps: str | None
+    archive: Sequence[str]
     messages: Sequence[str]
     incomplete: Sequence[str]
     confirmed: Sequence[str]
@@ -39,10 +39,7 @@ class RecoveryReports:
 def count_gaps(reports: RecoveryReports) -> int:
     """The number of reported gaps. They are all false, because nothing in a round deletes an unprocessed record."""
     ranges = {found for message in reports.messages for found in _OFFSET_RANGE.findall(message)}
-    count = len(ranges) + len(reports.incomplete) + len(reports.confirmed)
-    if reports.without_gaps != "True":
-        count += 1
-    return count
+    return len(ranges.union(reports.archive)) + len(reports.incomplete) + len(reports.confirmed)
 
 
 def forget_applications(rounds: Sequence[Round], number: int, names: Collection[str]) -> list[Round]:

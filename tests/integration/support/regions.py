@@ -25,6 +25,7 @@ from hack.cache import ROOT
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.archive.errors import ArchiveError
+from sluice.archive.repository import ArchiveRepository
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from tests.integration.support.played_kubelet import SLUICE, PlayedKubelet
@@ -105,6 +106,13 @@ class Region:
     async def read_standby(self) -> Body:
         """The cluster's ``status.restore.standby``."""
         return dict((await self.world.status(self.world.cluster)).get("restore", {}).get("standby", {}))
+
+    async def open_archive(self) -> ArchiveRepository:
+        """Open the archive in the bucket, which also works after the region has failed."""
+        world = self.world
+        world.now = datetime.now(UTC)
+        world.index.put(await world.body(self.archive))
+        return await world.context.archives.open(world.context.archives.find(world.namespace, ARCHIVE))
 
     async def run_command(self, *arguments: str) -> str:
         """Run ``kubectl sluice`` in the region's namespace, and return its output."""
@@ -307,9 +315,7 @@ class Regions:
         async def is_taken() -> bool:
             if "writerSince" not in await world.status(self.primary.archive):
                 return False
-            world.now = datetime.now(UTC)
-            world.index.put(await world.body(self.primary.archive))
-            repository = await world.context.archives.open(world.context.archives.find(world.namespace, ARCHIVE))
+            repository = await self.primary.open_archive()
             found = await repository.catalog.find_point()
             if found is None or found.point is None:
                 return False

@@ -66,12 +66,12 @@ def test_a_missing_click_before_a_surviving_one_is_lost():
     assert judge(acknowledged=([Click(-1, "ann", 0, 500), *OLD], NEW)) == (1, 1, 0)
 
 
-QUIET = RecoveryReports(without_gaps="True", messages=["restored 3 topics"], incomplete=[], confirmed=[])
+QUIET = RecoveryReports(archive=[], messages=["restored 3 topics"], incomplete=[], confirmed=[])
 
 
 @pytest.mark.parametrize(
     "changes",
-    [{"without_gaps": "False"}, {"without_gaps": None}, {"incomplete": ["a"]}, {"confirmed": ["offsets/1/a"]}],
+    [{"archive": ["3 to 8 of a-0"]}, {"incomplete": ["a"]}, {"confirmed": ["offsets/1/a"]}],
 )
 def test_each_way_to_report_a_gap_is_counted(changes):
     assert count_gaps(QUIET) == 0
