@@ -153,7 +153,7 @@ def decode_commit(
     """The reverse of `encode_commit`.
 
     With ``wanted``, it has only the positions, chunks and gaps of these topic ids, and only the time of its point
-    and their chunks in its tail.
+    and their chunks in its tail. With positions, the point also has these topics.
     """
     topics = read_topic_ids(document)
     positions = document["positions"] if with_positions else []
@@ -161,7 +161,9 @@ def decode_commit(
     if wanted is not None:
         positions = [row for row in positions if topics[row[0]] in wanted]
         gaps = [gap for gap in gaps if gap.place.topic_id in wanted]
-        empty = {"topics": [], "groups": {}, "acls": [], "others": 0, "other_names": [], "held_back": []}
+        empty: Document = {"topics": [], "groups": {}, "acls": [], "others": 0, "other_names": [], "held_back": []}
+        if point and with_positions:
+            empty["topics"] = [row for row in point["topics"] if topics[row[0]] in wanted]
         point = point and point | empty | {"streams_metadata": None}
     return ArchiveCommit(
         number=require_type(int, document["number"]),

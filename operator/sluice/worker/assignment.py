@@ -134,11 +134,15 @@ class StandbyCopy:
     """Makes a restore's workers follow the archive generation ``timeline`` after the ends of their slices.
 
     ``commits`` contains the archive commit at which each slice ends. ``map_topic_id`` is the id of the offset map.
+    ``state_routes`` are the indexes of the routes that are copied only up to the ends of restore points. Unless
+    ``last_commit`` is 0, the workers ignore all later commits.
     """
 
     timeline: int
     map_topic_id: str
     commits: tuple[int, ...]
+    state_routes: tuple[int, ...] = ()
+    last_commit: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,6 +247,9 @@ class Assignment:
                     del way[optional]
         if self.archive is not None and not self.archive.commits:
             del value["archive"]["commits"]
+        for optional in ("state_routes", "last_commit") if self.standby else ():
+            if not value["standby"][optional]:
+                del value["standby"][optional]
         for optional in _OPTIONAL:
             if not value[optional]:
                 del value[optional]
@@ -314,7 +321,15 @@ def _archive(value: Mapping[str, Any] | None) -> ArchiveReading | None:
 
 
 def _standby(value: Mapping[str, Any] | None) -> StandbyCopy | None:
-    return None if value is None else StandbyCopy(value["timeline"], value["map_topic_id"], tuple(value["commits"]))
+    if value is None:
+        return None
+    return StandbyCopy(
+        value["timeline"],
+        value["map_topic_id"],
+        tuple(value["commits"]),
+        tuple(value.get("state_routes", ())),
+        value.get("last_commit", 0),
+    )
 
 
 def _partitioning(value: Mapping[str, Any] | None) -> Partitioning | None:

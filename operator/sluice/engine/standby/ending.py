@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+from collections.abc import Sequence
 from dataclasses import replace
 
 from sluice.api.restore import RestoreStatus
@@ -10,11 +12,14 @@ from sluice.archive.catalog import Catalog
 from sluice.engine.restore.finishing import audit_restore_end, finish_restore
 from sluice.engine.restore.planning import read_other_ids
 from sluice.engine.restore.step import RestorePass
+from sluice.engine.standby.last_commit import read_last_commit, read_late_topics
+from sluice.engine.standby.offsets import follow_offsets
 from sluice.engine.standby.overdue_records import warn_of_overdue_records
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
+from sluice.kafka.errors import KafkaError
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
@@ -26,10 +31,13 @@ from sluice.plan.standby.groups import with_final_groups
 from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.progress import assess_progress
 from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.standby.state_topics import warn_of_newer_state, warn_of_omitted_state
 from sluice.plan.standby.topics import find_erased_topics
 from sluice.plan.standby.transactions import warn_of_aborted_transactions
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms
+
+logger = logging.getLogger(__name__)
 
 
 async def finish_promotion(
@@ -40,8 +48,10 @@ async def finish_promotion(
     await workers.stop(current, record.plan, list(record.topics))
     await step.read_positions(require_stable=True)
     positions, is_failover = step.positions, request.mode is PromotionMode.FAILOVER
+    of_failover = await _compare_with_last_commit(step, applied) if is_failover else []
     progress = step.assess(applied)
-    differing = tuple(sorted({*progress.outdated, *(hole.topic for hole in progress.holes)}))
+    with_holes = (hole.topic for hole in progress.holes)
+    differing = tuple(sorted({*progress.outdated, *with_holes, *step.late.unfinished, *step.late.left_out}))
     if step.handover.copied is None:
         copied = {
             topic.source_id: {place.partition: positions[place].offset for place in topic.places if place in positions}
@@ -61,7 +71,8 @@ async def finish_promotion(
         has_restore_point=False,
         previous_primary=standby_status.describe_previous_primary(None, was_closed=step.handover.was_closed_by_acls),
     ).model_copy(update={"commit": applied.commit, "point_time": until, "groups": step.known.groups})
-    warnings = [*progress.list_warnings(), *standby_status.warn_of_other_topics(applied.point)]
+    warnings = [*progress.list_warnings(), *of_failover]
+    warnings += standby_status.warn_of_other_topics(step.late.remove_from_others(applied.point))
     warnings += step.handover.primary.warnings if step.handover.primary else ()
     warnings += warn_of_aborted_transactions(step.handover.primary, request.mode)
     applications = list_application_steps(applied.point, is_switchover=not is_failover)
@@ -83,7 +94,37 @@ async def finish_promotion(
     return await _audit(current, final, result)
 
 
-async def abandon_standby(current: RestorePass, workers: StandbyWorkers, record: StandbyRecord) -> RestoreRecord:
+async def _compare_with_last_commit(step: StandbyPass, applied: NumberedPoint) -> list[str]:
+    """Find a failover's late topics, and return the warnings about everything that is after its restore point."""
+    last = await read_last_commit(step)
+    step.late = await read_late_topics(step, applied, last)
+    return [
+        *warn_of_newer_state(step.record, step.positions, applied.point),
+        *warn_of_omitted_state(step.record, step.positions, applied.point, last),
+        *step.late.list_warnings(),
+    ]
+
+
+async def match_groups_to_state(step: StandbyPass, workers: StandbyWorkers) -> list[str] | None:
+    """Stop a standby that is being abandoned, and set its groups. Returns the warnings, or None if that failed."""
+    if not any(topic.ends_at_point for topic in step.record.topics.values()):
+        return []
+    try:
+        await workers.fence(step.current, step.record)
+        await step.read_positions(require_stable=True)
+        applied = await step.read_point_before(assess_progress(step.record, {}, step.positions).commit)
+        if applied is None:
+            return None
+        await follow_offsets(step, applied.point, applied.point, is_last=True)
+    except KafkaError as error:  # nothing may prevent abandoning a standby
+        logger.warning("%s: can't set the groups of the abandoned standby: %s", step.current.cluster.key, error)
+        return None
+    return warn_of_newer_state(step.record, step.positions, applied.point)
+
+
+async def abandon_standby(
+    current: RestorePass, workers: StandbyWorkers, record: StandbyRecord, of_state: Sequence[str]
+) -> RestoreRecord:
     """Open a standby with the records and the groups that it has. This needs no bucket."""
     await workers.stop(current, record.plan, list(record.topics))
     found = await read_positions(current.admin, current.run_name, require_stable=True)
@@ -94,6 +135,7 @@ async def abandon_standby(current: RestorePass, workers: StandbyWorkers, record:
     plan = replace(record.plan, point_ms=current.context.archives.read_clock_ms())
     final = _make_final_record(record, plan, status, positions, "")
     warnings = [*assess_progress(record, {}, positions).list_warnings(), *await _open_topics(current, final, positions)]
+    warnings += of_state
     if record.promotion is not None:
         warnings.append(
             "Sluice couldn't cancel the promotion in the archive's bucket, so the primary may remain closed. Check the"

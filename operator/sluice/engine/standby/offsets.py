@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import Final
 
 from sluice.engine.restore.finishing import commit_restored_groups
+from sluice.engine.standby.fill_ranges import read_needed_starts
 from sluice.engine.standby.step import StandbyPass
 from sluice.journal import audit
 from sluice.kafka.admin.client import KafkaAdmin
@@ -19,17 +20,20 @@ from sluice.plan.standby.groups import (
     PrimaryOffsets,
     StandbyCommits,
     choose_primary_offsets,
+    find_skipped_topics,
     plan_standby_groups,
     translate_primary_groups,
     translate_primary_metadata,
     with_final_groups,
 )
 from sluice.plan.standby.handover import FinalState
+from sluice.plan.standby.needed_input import NeededStarts, is_worth_keeping, keep_unread_repartitions
 from sluice.plan.standby.topics import TRUNCATED, find_truncated_topics
 from sluice.plan.times import format_ms
 
 _TRIM_MAP_EVERY: Final = timedelta(hours=1)
 _UNMAPPED: Final = "the map of its offsets is incomplete, so consumer groups would start at its first record"
+_SKIPPED: Final = "records were deleted that consumer groups would have to read again"
 
 
 async def follow_offsets(
@@ -40,7 +44,7 @@ async def follow_offsets(
     *,
     is_last: bool = False,
 ) -> None:
-    """Delete the records that the ``newest`` restore point no longer has, and set the groups.
+    """Delete the records that the ``newest`` restore point no longer has and the groups don't need, and set the groups.
 
     The groups are a closed primary's ``final`` ones, or those of the point that all partitions have ``applied``. With a
     newer point, a stream processor could skip input whose output hasn't reached the standby. Records are deleted even
@@ -49,13 +53,17 @@ async def follow_offsets(
     admin, known = step.current.admin, step.known
     applied = applied and with_final_groups(applied, final)
     archived = applied.groups if applied else {}
-    offsets = choose_primary_offsets(step.record, step.positions, newest, archived, audit.TOPIC)
+    needed = {} if final else await _find_needed_starts(step, newest, applied or newest, is_last=is_last)
+    offsets = choose_primary_offsets(step.record, step.positions, newest, archived, needed, audit.TOPIC)
     translated = await _translate(step, offsets)
     places = [place for place in offsets.starts if place not in step.leaderless]
     firsts, ends = (await admin.earliest_offsets(places), await admin.latest_offsets(places)) if places else ({}, {})
     starts = {at: translated[at].get(start, 0) for at, start in offsets.starts.items() if at not in offsets.untrimmed}
     await _mark_outdated(step, find_truncated_topics(step.record, step.positions, starts, firsts, ends), TRUNCATED)
-    raised = {place: start for place, start in starts.items() if start > firsts.get(place, start)}
+    if is_last:
+        await _mark_outdated(step, find_skipped_topics(step.record, offsets, translated, firsts), _SKIPPED)
+    kept = {place: translated[place].get(offsets.kept[place], 0) for place in starts}
+    raised = {place: start for place, start in kept.items() if start > firsts.get(place, start)}
     await _delete_records(step, raised)
     if not is_last and step.is_due("map", _TRIM_MAP_EVERY):
         await _trim_map(step, offsets)
@@ -78,6 +86,19 @@ async def _read_commits(admin: KafkaAdmin) -> StandbyCommits:
     return StandbyCommits(offsets, {group: get_metadata(committed) for group, committed in found.items()})
 
 
+async def _find_needed_starts(
+    step: StandbyPass, newest: RestorePoint, applied: RestorePoint, *, is_last: bool
+) -> NeededStarts:
+    """The standby gives up the groups' deleted input before its disks fill. A failover then reports that loss.
+
+    A failover always reaches the ``newest`` restore point. Only an abandoned standby may end at the ``applied`` one.
+    """
+    if not is_last and not (step.has_room and is_worth_keeping(newest, newest)):
+        return {}
+    needed = await read_needed_starts(step.repository.catalog, newest)
+    return keep_unread_repartitions(needed, applied) if is_worth_keeping(applied, newest) else needed
+
+
 async def _trim_map(step: StandbyPass, offsets: PrimaryOffsets) -> None:
     """Sluice's own topics never lose their first records, so only their groups keep parts of the map."""
     mapped, positions = step.record.mapped, step.positions
@@ -95,7 +116,12 @@ async def _translate(step: StandbyPass, offsets: PrimaryOffsets) -> dict[TopicPa
     positions = {name: step.positions[place] for place, name in mapped.items() if place in step.positions}
     found = await step.known.offset_map.translate(step.current.admin, asked, positions)
     translated = {place: found.get(mapped[place], {}) for place in wanted}
-    unmapped = {place.topic for place in wanted if not asked[mapped[place]] <= translated[place].keys()}
+    unmapped = {
+        place.topic
+        for place in wanted
+        for offset in asked[mapped[place]] - translated[place].keys()
+        if offset >= offsets.starts[place]  # the map may have been trimmed together with deleted records
+    }
     unmapped -= {place.topic for place in offsets.untrimmed}  # a group that was rewound there only repeats more
     await _mark_outdated(step, unmapped, _UNMAPPED)
     return translated

@@ -28,7 +28,8 @@ from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.standby.ending import abandon_standby, finish_promotion
+from sluice.engine.standby.ending import abandon_standby, finish_promotion, match_groups_to_state
+from sluice.engine.standby.last_commit import fix_last_commit, read_last_commit, read_late_topics
 from sluice.engine.standby.offsets import follow_offsets
 from sluice.engine.standby.promotion import approve_promotion, cancel_promotion, take_over
 from sluice.engine.standby.settings import learn_broker_settings
@@ -51,6 +52,7 @@ from sluice.plan.standby.progress import StandbyProgress
 from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
 from sluice.plan.standby.record import StandbyRecord, make_standby_id
 from sluice.plan.standby.report import report_standby
+from sluice.plan.standby.state_topics import warn_of_unmatched_state
 from sluice.plan.times import format_ms
 
 logger = logging.getLogger(__name__)
@@ -165,7 +167,7 @@ class Standbys:
         before = current.cluster.status.restore.standby if current.cluster.status.restore else None
         until = format_ms(oldest.point.complete_ms) if oldest else before.complete_until if before else None
         blockers = _list_blockers(step, progress, until)
-        decision = await _promote(step, newest, applied or newest, progress, blockers)
+        decision = await _promote(step, self._workers, newest, applied or newest, progress, blockers)
         if (ended := await self._finish_if_promoted(step)) is not None:
             return ended
         seen = step.observe(newest, progress, until)
@@ -177,6 +179,7 @@ class Standbys:
         """End a standby whose ``restoreFrom`` was removed. A promotion that can't be cancelled any more is finished."""
         known = self._known[current.cluster.key]
         await require_unchanged(self._context, current.cluster)
+        warnings = None
         try:
             step = await StandbyPass.open(current, known)
             if (ended := await self._finish_if_promoted(step)) is not None:
@@ -184,12 +187,15 @@ class Standbys:
             await cancel_promotion(step)
             others = {id_: name for id_, name in step.handover.standbys.items() if id_ != current.kafka_id}
             await step.agree(replace(step.handover, standbys=others))
+            warnings = await match_groups_to_state(step, self._workers)
         except (ArchiveError, UserError, WaitingError) as error:
             approved, now_ms = known.record.promotion, self._context.archives.read_clock_ms()
             if approved is not None and now_ms - approved.request.time_ms < _BUCKET_PATIENCE_MS:
                 raise
             logger.warning("%s: can't remove the standby from its archive's list: %s", current.cluster.key, error)
-        return await abandon_standby(current, self._workers, known.record)
+        if warnings is None:
+            warnings = warn_of_unmatched_state(known.record)
+        return await abandon_standby(current, self._workers, known.record, warnings)
 
     async def _finish_if_promoted(self, step: StandbyPass) -> RestoreRecord | None:
         handover, known = step.handover, step.known
@@ -212,9 +218,15 @@ class Standbys:
                 " so this standby receives no more records or erasures. Delete it with its volumes, and create a"
                 " new standby"
             )
-        if (commit := await catalog.find_point()) is None or commit.point is None:
+        last = await read_last_commit(step)
+        has_point = last.point_commit >= catalog.amendments.expiry.first_commit
+        commit = await catalog.read_commit(last.point_commit) if has_point else None
+        if commit is None or commit.point is None:
             raise block_restore("the archive's last restore point has expired. Check the primary's Archive")
         newest = NumberedPoint(commit.number, commit.point, find_compacted_topics(commit))
+        step.seen_commit = last.number
+        if step.is_failing_over:
+            step.late = await read_late_topics(step, newest, last)
         listed = {**step.handover.standbys, current.kafka_id: f"{cluster.namespace}/{cluster.name}"}
         await step.agree(replace(step.handover, standbys=listed))
         await learn_broker_settings(step)
@@ -223,7 +235,8 @@ class Standbys:
         if (wait := await check_room_left(current, plan, timedelta(0))) is not None:
             await self._workers.pause(current)
             stopped = wait.message
-        elif step.record.topics:
+            step.has_room = False
+        elif step.record.topics and not _has_last_commit(step, newest):
             stopped = await self._workers.keep_following(step)
         step.problems += [stopped] if stopped else []
         audited = step.positions.get(TopicPartition(audit.TOPIC, 0))
@@ -233,6 +246,11 @@ class Standbys:
                 step.known.warnings["revocations"] = await follow_revocations(current, plan, step.known.revocations)
                 step.note_done("revocations", inputs)
         return newest
+
+
+def _has_last_commit(step: StandbyPass, newest: NumberedPoint) -> bool:
+    """Whether a failover needs no more workers."""
+    return step.record.last_commit > 0 and step.assess(newest).has_reached(step.record.last_commit)
 
 
 def _require_own_archive(current: RestorePass, archive: Archive) -> None:
@@ -267,6 +285,7 @@ def _list_blockers(step: StandbyPass, progress: StandbyProgress, until: str | No
 
 async def _promote(
     step: StandbyPass,
+    workers: StandbyWorkers,
     newest: NumberedPoint,
     applied: NumberedPoint,
     progress: StandbyProgress,
@@ -292,6 +311,10 @@ async def _promote(
                 await step.agree(replace(step.handover, stage=HandoverStage.OPEN, request=None))
             case PromotionAction.CANCEL:
                 await cancel_promotion(step)
+            case PromotionAction.FIX_LAST_COMMIT if approved is not None:
+                await fix_last_commit(step, workers, approved)
+                if step.record.last_commit != step.seen_commit:  # the progress was judged for an earlier commit
+                    return PromotionDecision(PromotionAction.WAIT, "the failover is copying the last archived records")
             case PromotionAction.TAKE_OVER if approved is not None:
                 await take_over(step, approved.request, newest, applied)
                 return decision

@@ -27,6 +27,7 @@ from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, choose_t
 from sluice.plan.restore.missing_records_confirmation import list_allowed_objects
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.handover import Handover
+from sluice.plan.standby.late_topics import LateTopics
 from sluice.plan.standby.progress import StandbyProgress, assess_progress
 from sluice.plan.standby.promotion import find_wanted_promotion, list_given_up
 from sluice.plan.standby.record import StandbyRecord
@@ -78,6 +79,11 @@ class StandbyPass:
     problems: list[str] = field(default_factory=list)
     leaderless: set[TopicPartition] = field(default_factory=set)
     """The steps leave these partitions out, so that they don't prevent a failover."""
+    late: LateTopics = field(default_factory=LateTopics)
+    """While a failover is requested, the topics and partitions that aren't in the newest restore point."""
+    seen_commit: int = 0
+    """The archive commit up to which the topics have been compared with the archive."""
+    has_room: bool = True
 
     @classmethod
     async def open(cls, current: RestorePass, known: KnownStandby) -> StandbyPass:
@@ -156,7 +162,8 @@ class StandbyPass:
     def list_wanted(self, at: NumberedPoint) -> dict[str, TopicAtPoint]:
         """The topics that the standby needs for this restore point, by name."""
         topics = choose_topics(at.point, at.point, JOURNAL)
-        return list_wanted_topics(topics, self.get_primary_defaults(at), self.known.defaults, at.compacted)
+        wanted = list_wanted_topics(topics, self.get_primary_defaults(at), self.known.defaults, at.compacted)
+        return self.late.add_to(wanted)
 
     def get_primary_defaults(self, at: NumberedPoint) -> Mapping[str, str]:
         """The known defaults of the primary's brokers. Release 0.4.0 has them only in its operator's report."""

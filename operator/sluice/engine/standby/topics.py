@@ -7,7 +7,7 @@ the record only after its start positions were committed. Workers get only the t
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
 from typing import Final
@@ -20,6 +20,7 @@ from sluice.engine.restore.step import JOURNAL, block_restore
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.engine.standby.archive_selection import check_archive_selection
+from sluice.engine.standby.fill_ranges import find_state_fill_ends, read_needed_starts
 from sluice.engine.standby.map_size import find_topics_enlarging_map
 from sluice.engine.standby.settings import apply_standby_settings
 from sluice.engine.standby.step import StandbyPass
@@ -29,11 +30,12 @@ from sluice.journal import audit
 from sluice.journal.replay_positions import reset_positions
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.plan.archive.application_topics import list_state_topics
 from sluice.plan.archive.commits import ArchiveCommit, TopicAtPoint
 from sluice.plan.internal_topic_settings import IN_SYNC, count_in_sync
 from sluice.plan.kafka_types import NewTopic, TopicDescription, TopicPartition
 from sluice.plan.restore import targets
-from sluice.plan.standby.record import StandbyTopic
+from sluice.plan.standby.record import StandbyRecord, StandbyTopic
 from sluice.plan.standby.topics import (
     ENLARGES_MAP,
     EXTRA_PARTITIONS,
@@ -118,13 +120,20 @@ async def _count_brokers(step: StandbyPass) -> int:
 
 
 async def _note_changes(step: StandbyPass, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint]) -> None:
-    """Record the primary's settings, and the topics that have rejected records."""
+    """Record the primary's settings, the topics with state, and the topics that have rejected records."""
+    state = _list_state_topics(newest)
     topics = []
     for name, before in step.record.topics.items():
         is_same = name in wanted and wanted[name].topic_id == before.source_id
         topic = follow_settings(before, wanted[name]) if is_same else before
+        if is_same and topic.ends_at_point != (topic.source_id in state):
+            topic = replace(topic, ends_at_point=topic.source_id in state)
         topics.append(follow_rejections(topic, step.positions, newest.number))
     await step.save(step.record.with_topics(*topics))
+
+
+def _list_state_topics(newest: ArchiveCommit) -> frozenset[str]:
+    return list_state_topics(newest.point) if newest.point else frozenset()
 
 
 async def _remove_topics(
@@ -170,7 +179,7 @@ async def _add_partitions(
     if not (found := await _create_partitions(step, growing, {name: len(wanted[name].ends) for name in growing})):
         return {}
     ready = [replace(growing[name], target_id=growing[name].target_id or topic.id) for name, topic in found.items()]
-    extended = add_fills(record, ready, wanted, newest)
+    extended = await _plan_fills(step, ready, wanted, newest)
     require_fitting_assignment(extended)
     starts: dict[int, dict[TopicPartition, int]] = defaultdict(dict)
     for place, fill in extended.fills.items():
@@ -181,6 +190,17 @@ async def _add_partitions(
     await step.save(extended)
     await step.read_positions()
     return found
+
+
+async def _plan_fills(
+    step: StandbyPass, topics: Sequence[StandbyTopic], wanted: Mapping[str, TopicAtPoint], newest: ArchiveCommit
+) -> StandbyRecord:
+    catalog = step.repository.catalog
+    state = _list_state_topics(newest)
+    topics = [replace(topic, ends_at_point=topic.source_id in state) for topic in topics]
+    needed = await read_needed_starts(catalog, newest.point) if newest.point else {}
+    ends = await find_state_fill_ends(catalog, newest, [wanted[topic.name] for topic in topics if topic.ends_at_point])
+    return add_fills(step.record, topics, wanted, newest, needed, ends)
 
 
 async def _create_partitions(

@@ -21,6 +21,7 @@ from sluice.engine.standby.step import StandbyPass
 from sluice.engine.workers.jobs import find_worker_job
 from sluice.engine.workers.listener_choice import find_routes
 from sluice.engine.workers.worker_set import WorkerPlan, WorkerSet, epoch_of_digest
+from sluice.journal.replay_positions import end_transactions
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.manifests.pods import container_of
 from sluice.manifests.workers import WORKER_CONTAINER, plan_digest_of, sha256
@@ -62,7 +63,13 @@ def build_standby_assignment(
         limits=RESTORE_LIMITS,
         archive=ArchiveReading(record.archive_id, commits=tuple(topic.fills[0].commit for topic in topics)),
         bookmarks=tuple((fill.start,) for _, _, fill in fills),
-        standby=StandbyCopy(record.timeline, record.map_topic_id, tuple(fill.commit for _, _, fill in fills)),
+        standby=StandbyCopy(
+            record.timeline,
+            record.map_topic_id,
+            tuple(fill.commit for _, _, fill in fills),
+            tuple(route for route, topic in enumerate(topics) if topic.ends_at_point),
+            record.last_commit,
+        ),
     )
 
 
@@ -96,6 +103,11 @@ class StandbyWorkers(RestoreWorkers):
         if (job := await find_worker_job(kube, objects)) is not None and (digest := plan_digest_of(job)):
             await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(epoch_of_digest(digest)))
         await super().pause(current)
+
+    async def fence(self, current: RestorePass, record: StandbyRecord) -> None:
+        """Delete the workers, and make sure that those whose pods are still running can't commit anything more."""
+        await self.pause(current)
+        await end_transactions(current.admin, self._context.fence, current.run_name, record.parallelism, ())
 
     async def keep_following(self, step: StandbyPass) -> str:
         """Give the workers what they need. Returns why they don't advance, if that is known."""

@@ -223,6 +223,11 @@ class ArchiveCommit:
     compacted: Mapping[str, int] = field(default_factory=dict)
     digest: str = ""
 
+    def find_offset(self, place: PartitionId) -> int:
+        """The offset up to which a partition is archived; 0 if the writer doesn't follow it."""
+        position = self.positions.get(place)
+        return position.offset if position else 0
+
 
 def count_covered(ranges: Iterable[tuple[int, int]], start: int, end: int) -> int:
     """The number of offsets of ``[start, end)`` in ranges that don't overlap."""

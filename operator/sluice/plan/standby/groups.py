@@ -11,6 +11,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.handover import FinalState
+from sluice.plan.standby.needed_input import NeededStarts
 from sluice.plan.standby.record import StandbyRecord
 
 ArchivedGroups = Mapping[str, Mapping[PartitionId, int]]
@@ -22,16 +23,21 @@ T = TypeVar("T")
 class PrimaryOffsets(NamedTuple):
     """The primary's offsets in the standby's partitions: the first offset of each, and those of the groups.
 
-    ``untrimmed`` are the partitions from which the operator deletes nothing.
+    The standby keeps its records from the offsets in ``kept`` on, which are lower than ``starts`` where the groups may
+    need deleted records. ``untrimmed`` are the partitions from which the operator deletes nothing.
     """
 
     starts: Mapping[TopicPartition, int]
+    kept: Mapping[TopicPartition, int]
     groups: OffsetsByGroup
     untrimmed: Collection[TopicPartition]
 
     def list_by_partition(self) -> dict[TopicPartition, set[int]]:
         """All offsets that have to be translated."""
-        offsets = {place: set() if place in self.untrimmed else {start} for place, start in self.starts.items()}
+        offsets = {
+            place: set() if place in self.untrimmed else {start, self.kept[place]}
+            for place, start in self.starts.items()
+        }
         for committed in self.groups.values():
             for place, offset in committed.items():
                 offsets[place].add(offset)
@@ -58,7 +64,12 @@ class StandbyGroupChanges(NamedTuple):
 
 
 def choose_primary_offsets(
-    record: StandbyRecord, positions: Positions, newest: RestorePoint, archived: ArchivedGroups, audit_topic: str
+    record: StandbyRecord,
+    positions: Positions,
+    newest: RestorePoint,
+    archived: ArchivedGroups,
+    needed: NeededStarts,
+    audit_topic: str,
 ) -> PrimaryOffsets:
     """The first offsets of the ``newest`` restore point, and the ``archived`` groups, which may be older."""
     places, starts = {}, {}
@@ -69,16 +80,34 @@ def choose_primary_offsets(
         for place, start in zip(topic.places, at_point.starts, strict=False):
             if place in positions:
                 places[PartitionId(topic.source_id, place.partition)], starts[place] = place, start
+    kept = {place: min(starts[place], needed.get(at, starts[place])) for at, place in places.items()}
     groups = {
-        # A group whose offset the primary has deleted continues at the first record that is left.
-        group: {places[at]: max(offset, starts[places[at]]) for at, offset in offsets.items() if at in places}
+        # A group whose offset the primary had already deleted continues at the first record that was left.
+        group: {places[at]: max(offset, kept[places[at]]) for at, offset in offsets.items() if at in places}
         for group, offsets in archived.items()
         if not group.startswith(WORKERS_GROUPS)
     }
     # The audit log has the standby's own entries too, and Kafka deletes nothing on request from a compacted topic.
     own = [topic for topic in record.topics.values() if topic.is_journal]
     untrimmed = {place for topic in own if topic.name == audit_topic or topic.is_compacted for place in topic.places}
-    return PrimaryOffsets(starts, {group: offsets for group, offsets in groups.items() if offsets}, untrimmed)
+    return PrimaryOffsets(starts, kept, {group: offsets for group, offsets in groups.items() if offsets}, untrimmed)
+
+
+def find_skipped_topics(
+    record: StandbyRecord,
+    offsets: PrimaryOffsets,
+    translated: Mapping[TopicPartition, Mapping[int, int]],
+    firsts: Mapping[TopicPartition, int],
+) -> set[str]:
+    """The topics in which a group needs deleted records that the standby, which starts at ``firsts``, doesn't have."""
+    skipped = set()
+    for committed in offsets.groups.values():
+        for place, offset in committed.items():
+            if offset >= offsets.starts[place] or record.topics[place.topic].is_compacted:
+                continue  # compaction may raise the start
+            if offset < record.fills[place].start or translated[place].get(offset, 0) < firsts.get(place, 0):
+                skipped.add(place.topic)
+    return skipped
 
 
 def with_final_groups(point: RestorePoint, final: FinalState | None) -> RestorePoint:

@@ -89,13 +89,19 @@ def assess_progress(
             if note is None or not (note.commit or note.outdated):
                 filling.add(name)
             elif not note.outdated and name not in given_up:
-                commits.append(note.commit)
+                commits.append(topic.find_applied_commit(note))
             if note is not None and note.missing is not None:
                 hole = ArchiveHole(name, topic.source_id, place.partition, *note.missing)
                 (holes if hole.end > starts.get(place.partition, 0) else gaps).append(hole)
     mixed = sorted(name for name, topic in record.topics.items() if topic.has_other_records)
     outdated |= {name: "the failover didn't wait for all records" for name in sorted(given_up) if name in wanted}
-    oldest = min((position.note.commit for position in positions.values() if position.note.commit), default=None)
+    applied = [
+        topic.find_applied_commit(positions[place].note)
+        for topic in record.topics.values()
+        for place in topic.places
+        if place in positions
+    ]
+    oldest = min(filter(None, applied), default=None)
     return StandbyProgress(
         min(commits, default=None), oldest, sorted(filling.difference(given_up)), outdated, holes, gaps, mixed
     )

@@ -66,6 +66,8 @@ class PromotionAction(Enum):
     BLOCK = auto()
     """Wait for a person."""
     CANCEL = auto()
+    FIX_LAST_COMMIT = auto()
+    """Stop following the archive, so that a failover's topics and groups come from the same commit."""
     TAKE_OVER = auto()
 
 
@@ -188,10 +190,12 @@ def decide_promotion(
         if approved is None or not is_approved:
             return PromotionDecision(PromotionAction.APPROVE)
         # The groups' offsets come from the last applied commit, which has to know every partition.
-        commit = max([approved.commit, *(fill.commit for fill in record.fills.values())])
+        commit = max([approved.last_commit or approved.commit, *(fill.commit for fill in record.fills.values())])
         # In a disaster, a problem matters only if it keeps records from arriving.
         reasons = () if progress.has_reached(commit) else blockers.problems
         action, message = _decide_takeover("failover", progress, commit, reasons)
+        if action is PromotionAction.TAKE_OVER and not approved.last_commit:
+            return PromotionDecision(PromotionAction.FIX_LAST_COMMIT)
         return PromotionDecision(action, f"{message}. {_HOW_TO_HURRY}" if progress.filling else message)
     if not is_approved and (approved is not None or is_own_request(handover, record)):
         return PromotionDecision(PromotionAction.CANCEL)

@@ -11,6 +11,7 @@ from sluice.api.replay_approval import ReplayApproval
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
 from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.offset_map import MappedPartition
@@ -35,6 +36,7 @@ class StandbyTopic:
         outdated: the reason why it has to be filled again, if only the operator has noticed that reason.
         has_other_records: a client of the standby has written to it.
         uncompacted_until: the archive commit up to which it has to accept records without a key, or 0.
+        ends_at_point: it contains an application's state, so it is copied only up to the newest restore point.
     """
 
     name: str
@@ -48,6 +50,7 @@ class StandbyTopic:
     outdated: str = ""
     has_other_records: bool = False
     uncompacted_until: int = 0
+    ends_at_point: bool = False
 
     @property
     def places(self) -> list[TopicPartition]:
@@ -59,6 +62,10 @@ class StandbyTopic:
         """Whether Kafka compacts it."""
         return "compact" in self.config.get(CLEANUP_POLICY, "")
 
+    def find_applied_commit(self, note: RestoreNote) -> int:
+        """The archive commit through which the partition with this note has all the records that it needs."""
+        return note.followed_commit if self.ends_at_point else note.commit
+
     def as_restored(self) -> RestoredTopic:
         """The topic for the steps that a standby shares with a restore."""
         starts, ends = [fill.start for fill in self.fills], [fill.end for fill in self.fills]
@@ -69,11 +76,15 @@ class StandbyTopic:
 
 @dataclass(frozen=True)
 class ApprovedPromotion:
-    """A promotion that is in the audit log. ``commit`` was the archive's newest, which a failover has to reach."""
+    """A promotion that is in the audit log. ``commit`` was the archive's newest, which a failover has to reach.
+
+    ``last_commit`` is the commit at which a failover ends. It is 0 until the workers have reached ``commit``.
+    """
 
     request: PromotionRequest
     approval: ReplayApproval | None
     commit: int
+    last_commit: int = 0
 
 
 @dataclass(frozen=True)
@@ -104,6 +115,11 @@ class StandbyRecord:
     def id(self) -> str:
         """The id by which a promotion refers to this standby."""
         return make_standby_id(self.archive_id, self.timeline, self.kafka_id)
+
+    @property
+    def last_commit(self) -> int:
+        """The archive commit after which a failover copies nothing; 0 while the standby follows all commits."""
+        return self.promotion.last_commit if self.promotion else 0
 
     @cached_property
     def fills(self) -> dict[TopicPartition, PartitionFill]:

@@ -18,6 +18,7 @@ from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.restore import targets
 from sluice.plan.restore.inherited_defaults import assume_missing_defaults, inherit_defaults, keep_possible_table
 from sluice.plan.restore.progress import Positions
+from sluice.plan.standby.needed_input import NeededStarts
 from sluice.plan.standby.record import PartitionFill, StandbyRecord, StandbyTopic
 
 TRUNCATED: Final = "the standby has lost records that it had copied"
@@ -36,6 +37,13 @@ class TopicRemoval(NamedTuple):
 
     reason: str
     is_urgent: bool
+
+
+class FillEnd(NamedTuple):
+    """The offset up to which a partition is archived as of a commit."""
+
+    offset: int
+    commit: int
 
 
 ENLARGES_MAP: Final = TopicRemoval("it prevents trimming the offset map, which has grown larger than the topic", False)
@@ -145,12 +153,12 @@ def decide_removal(
         return TopicRemoval("the workers' committed offsets were deleted or have expired", True)
     if wanted is None:
         return None
-    if len(found.partitions) > len(wanted.ends):
+    if len(found.partitions) > max(len(wanted.ends), len(topic.fills)):  # a cancelled failover may have added some
         return TopicRemoval(EXTRA_PARTITIONS, False)
     if why := explain_outdated(topic, positions):
         # A refill from a restore point before the gap would only stop at the same gap again.
         stops = [
-            max(positions[place].note.commit, fill.commit)
+            max(positions[place].note.followed_commit, fill.commit)
             for place, fill in zip(topic.places, topic.fills, strict=True)
             if positions[place].note.outdated
         ]
@@ -170,9 +178,17 @@ def _is_still_archived(topic: StandbyTopic, newest: ArchiveCommit) -> bool:
 
 
 def add_fills(
-    record: StandbyRecord, topics: Collection[StandbyTopic], wanted: Mapping[str, TopicAtPoint], newest: ArchiveCommit
+    record: StandbyRecord,
+    topics: Collection[StandbyTopic],
+    wanted: Mapping[str, TopicAtPoint],
+    newest: ArchiveCommit,
+    needed: NeededStarts,
+    earlier_ends: Mapping[PartitionId, FillEnd],
 ) -> StandbyRecord:
-    """The record with all ``wanted`` partitions of these ``topics``. Each goes to the worker that has the fewest."""
+    """The record with all ``wanted`` partitions of these ``topics``. Each goes to the worker that has the fewest.
+
+    A fill ends with the commit ``newest``, unless its partition is in ``earlier_ends``.
+    """
     loads = Counter(fill.shard for fill in record.fills.values())
     extended = []
     for topic in topics:
@@ -180,9 +196,11 @@ def add_fills(
         for number in range(len(fills), len(at_point.ends)):
             shard = min(range(record.parallelism), key=loads.__getitem__)
             loads[shard] += 1
+            place = PartitionId(topic.source_id, number)
+            start = needed.get(place, at_point.starts[number])
             # A commit can contain records after its restore point, and the next commit continues after these.
-            position = newest.positions.get(PartitionId(topic.source_id, number))
-            end = max(at_point.ends[number], position.offset if position else 0)
-            fills.append(PartitionFill(at_point.starts[number], end, newest.number, shard))
+            newest_end = FillEnd(max(at_point.ends[number], newest.find_offset(place)), newest.number)
+            end = earlier_ends.get(place, newest_end)
+            fills.append(PartitionFill(start, max(start, end.offset), end.commit, shard))
         extended.append(replace(topic, fills=tuple(fills)))
     return record.with_topics(*extended)

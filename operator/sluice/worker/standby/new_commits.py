@@ -13,6 +13,7 @@ from sluice.archive.chunk_walk import ChunkWalk, DamagedOffsets
 from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.summaries import cover_commits
 from sluice.plan.archive.commits import ArchiveCommit, Chunk, GapCause, PartitionId
+from sluice.worker.standby.point_limits import PointLimits
 
 _MOST_COMMITS: Final = 256
 _MOST_BYTES: Final = 256 * 1024 * 1024
@@ -23,7 +24,7 @@ class NewCommitsWalk(ChunkWalk):
     """Finds the first copies in the commits of one archive generation, up to the commit ``last`` at most.
 
     ``copied`` contains the commit through which each partition is copied, and its next offset. That offset can be in
-    any later commit, because a transaction can end anywhere.
+    any later commit, because a transaction can end anywhere. No chunk or end is beyond the ``limits``.
 
     Attributes:
         reached: the last commit that was read, or 0.
@@ -39,9 +40,11 @@ class NewCommitsWalk(ChunkWalk):
         copied: Mapping[PartitionId, tuple[int, int]],
         last: int,
         allows_missing: Callable[[str], bool],
+        limits: PointLimits,
     ) -> None:
         super().__init__(catalog.tree, catalog.replace_chunks, {}, passes_damage=True)
         self._timeline, self._last, self._allows_missing = timeline, last, allows_missing
+        self._limits = limits
         self._after = {place: commit for place, (commit, _) in copied.items()}
         self._offsets = {place: offset for place, (_, offset) in copied.items()}
         self._damaged: list[DamagedOffsets] = []
@@ -63,6 +66,7 @@ class NewCommitsWalk(ChunkWalk):
                     self.foreign = commit.number
                     break
                 self._stop_outdated(commit)
+                self._limits.note_commit(commit)
                 newest, chunks = commit, self._select_new(commit.number, await self._read_chunks(commit))
                 yield [*chunks]
                 size += sum(chunk.size for chunk in chunks)
@@ -73,7 +77,7 @@ class NewCommitsWalk(ChunkWalk):
             self.reached = newest.number
             for place, after in self._after.items():
                 if after < newest.number:
-                    self.ends[place] = position.offset if (position := newest.positions.get(place)) else 0
+                    self.ends[place] = self._limits.cut_offset(place, newest.find_offset(place))
 
     def _needs(self, place: PartitionId, number: int) -> bool:
         return self._after.get(place, number) < number
@@ -88,7 +92,7 @@ class NewCommitsWalk(ChunkWalk):
         offsets = self._offsets
         new = [
             chunk
-            for chunk in chunks
+            for chunk in map(self._limits.cut_chunk, chunks)
             if not chunk.base and self._needs(chunk.place, number) and chunk.first < chunk.end > offsets[chunk.place]
         ]
         is_ascending = True

@@ -72,7 +72,7 @@ class StandbySession(Session):
         standby, reading, slices = assignment.standby, assignment.archive, assignment.slices
         if standby is None or reading is None or not len(slices) == len(standby.commits) == len(assignment.bookmarks):
             raise BadPlanError("a standby's plan needs an archive, and a commit and a bookmark for each partition")
-        source = StandbySource(assignment, reading, shard, archive, standby.timeline, self._note_fetched)
+        source = StandbySource(assignment, reading, shard, archive, standby, self._note_fetched)
         super().__init__(assignment, shard, source, sink, rate, on_progress)
         self._refusals, self._truncated, self._encoder = refusals, truncated, OffsetMapEncoder()
         self._mapped: dict[TopicPartition, MappedPartition] = {}

@@ -22,13 +22,14 @@ from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.commits import GapCause, PartitionId, RestorePoint
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
-from sluice.worker.assignment import ArchiveReading, Assignment
+from sluice.worker.assignment import ArchiveReading, Assignment, StandbyCopy
 from sluice.worker.partition import PartitionCopy
 from sluice.worker.restore.join_chunks_across_commits import JOIN_BYTES, ChunkJoiner, JoinedBatches
 from sluice.worker.restore.mounted_archive import MountedArchive
 from sluice.worker.restore.source import RestoreSource
 from sluice.worker.source import MissingOffsets
 from sluice.worker.standby.new_commits import NewCommitsWalk
+from sluice.worker.standby.point_limits import PointLimits
 
 if TYPE_CHECKING:
     from sluice.worker.restore.last_record_per_key import KeptRecords
@@ -52,12 +53,16 @@ class StandbySource(RestoreSource):
         reading: ArchiveReading,
         shard: int,
         archive: MountedArchive,
-        timeline: int,
+        standby: StandbyCopy,
         on_note: Callable[[], None],
     ) -> None:
         """``on_note`` is called when `deliver_notes` may have something new."""
         super().__init__(assignment, reading, shard, archive)
-        self._timeline, self._on_note = timeline, on_note
+        self._standby = standby
+        self._on_note = on_note
+        state = {assignment.routes[route].source_id for route in standby.state_routes}
+        self._limits = {place: 0 for place in self._partitions if place.topic_id in state}
+        """For the partitions that end at restore points, the end of the newest one that this session has seen."""
         self._copies: dict[PartitionId, PartitionCopy] = {}
         self._notes: dict[PartitionId, RestoreNote] = {}
         """The note that each partition will have once everything that was read is written."""
@@ -78,6 +83,8 @@ class StandbySource(RestoreSource):
             place = PartitionId(copy.route.source_id, copy.source.partition)
             partition = self._partitions[place]
             self._copies[place], self._notes[place], partition.offset = copy, copy.note, copy.position
+            if copy.note.points_commit and place not in self._limits:
+                self._add_note(place, copy.note._replace(points_commit=0))
             self._end_fill(place, copy.position)
             note = self._notes[place]
             needed = note.commit + 1 if note.commit else partition.commit
@@ -223,37 +230,59 @@ class StandbySource(RestoreSource):
 
     @property
     def _last(self) -> int:
-        return self._newest if self._foreign is None else self._foreign - 1
+        last = self._newest if self._foreign is None else self._foreign - 1
+        return min(last, self._standby.last_commit or last)
+
+    def _find_walk_start(self, place: PartitionId) -> int:
+        """The commit after which the partition's next walk starts."""
+        note = self._notes[place]
+        is_below_limit = self._partitions[place].offset < self._limits.get(place, 0)
+        return note.commit if is_below_limit else note.followed_commit
 
     def _choose_behind(self, *, is_far: bool) -> list[PartitionId]:
         """Choose among the partitions that are far behind, or among the others. Those with the least left go first."""
         last = self._last
         behind = {
-            place: note.commit
+            place: commit
             for place, note in self._notes.items()
-            if 0 < note.commit < last
-            and (last - note.commit > _NEAR_COMMITS) == is_far
+            if 0 < (commit := self._find_walk_start(place)) < last
+            and (last - commit > _NEAR_COMMITS) == is_far
             and not (note.outdated or place in self._following or place in self._paused_until)
         }
         foremost = max(behind.values(), default=0)
         return [place for place, commit in behind.items() if foremost - commit <= _NEAR_COMMITS]
 
     async def _follow(self, places: Sequence[PartitionId]) -> None:
-        copied = {place: (self._notes[place].commit, self._partitions[place].offset) for place in places}
+        copied = {place: (self._find_walk_start(place), self._partitions[place].offset) for place in places}
+        limited = self._limits.keys() & places
+        limits = PointLimits({place: max(self._limits[place], self._partitions[place].offset) for place in limited})
         catalog, options = self._repository.catalog, self._archive.options
-        walk = NewCommitsWalk(catalog, self._timeline, copied, self._last, options.allows_missing)
+        walk = NewCommitsWalk(catalog, self._standby.timeline, copied, self._last, options.allows_missing, limits)
         self._following.update(places)
         await self._copy_walk(walk, walk.ends, {})
         self._following.difference_update(places)
         self._foreign = self._foreign or walk.foreign
+        self._limits |= limits.raised
         for place in places:
             if place in walk.outdated:
                 self._add_note(place, self._notes[place]._replace(outdated=walk.outdated[place].value))
             elif place in walk.ends and self._partitions[place].damage is None:
-                self._reach(place, walk.reached)
+                if place in limited:
+                    self._reach_limit(place, limits)
+                else:
+                    self._reach(place, walk.reached)
         if not walk.reached:  # the newest commits are lost, so the same walk would be chosen again immediately
             await asyncio.sleep(_POLL_SECONDS)
 
-    def _reach(self, place: PartitionId, commit: int) -> None:
+    def _reach_limit(self, place: PartitionId, limits: PointLimits) -> None:
         note = self._notes[place]
-        self._add_note(place, RestoreNote(commit=commit, missing=note.missing, outdated=note.outdated))
+        commit = max(note.commit, limits.copied.get(place, 0))
+        followed = max(note.followed_commit, limits.reached.get(place, 0))
+        # A walk that has only found a new restore point doesn't show that damage or a rejection has ended.
+        if commit > note.commit or followed > note.followed_commit:
+            self._reach(place, commit, followed if followed > commit else 0)
+
+    def _reach(self, place: PartitionId, commit: int, points_commit: int = 0) -> None:
+        note = self._notes[place]
+        reached = RestoreNote(commit=commit, missing=note.missing, outdated=note.outdated, points_commit=points_commit)
+        self._add_note(place, reached)

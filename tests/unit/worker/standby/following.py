@@ -73,6 +73,7 @@ class Sites:
         self.standby.create_topic(OFFSET_MAP_TOPIC, 2)
         self.admin, self.map = KafkaAdmin(ConnectionSettings((STANDBY,))), OffsetMap()
         self.shards, self.limits, self.fills, self.tasks = 1, WorkerLimits(), {}, []
+        self.standby_options = {}
         access = ArchiveAccess(BucketAddress(self.bucket.url), keys={"key": b"01" * 32})
         (folder / ACCESS_FILE).write_text(access.to_json())
         self.set_options()
@@ -119,7 +120,7 @@ class Sites:
             skip_expired=True,
             archive=ArchiveReading(self.repository.identity.archive_id),
             bookmarks=tuple((part.start,) for part in slices),
-            standby=StandbyCopy(1, self.standby.topics[OFFSET_MAP_TOPIC].id, tuple(commits)),
+            standby=StandbyCopy(1, self.standby.topics[OFFSET_MAP_TOPIC].id, tuple(commits), **self.standby_options),
         )
 
     def make_worker(self, shard=0):
@@ -144,7 +145,7 @@ class Sites:
 
     def has_caught_up(self, *names):
         topics = [self.standby.topics[name] for name in names or self.fills]
-        return all(self.note(*log.place).commit == self.head for topic in topics for log in topic.partitions)
+        return all(self.note(*log.place).followed_commit == self.head for topic in topics for log in topic.partitions)
 
     async def catch_up(self):
         async with self.following():

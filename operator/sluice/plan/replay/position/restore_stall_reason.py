@@ -7,6 +7,8 @@ from typing import Final, NamedTuple
 _STANDBY: Final = "~"
 """Separates a standby's fields, which follow the flag for too many keys. Earlier releases only compare that flag with
 "1", so they can still read the rest of the note after a rollback."""
+_POINTS: Final = "@"
+"""Separates ``points_commit`` from that flag, for the same reason."""
 
 
 class DamagedRange(NamedTuple):
@@ -30,6 +32,8 @@ class RestoreNote(NamedTuple):
             "Truncated" if the standby's own partition has lost records.
         is_refused: the standby's topic has rejected records since ``commit`` last advanced, as a compacted topic does
             with records that have no key. The worker keeps trying.
+        points_commit: for a standby's partition that ends at restore points, a commit after ``commit`` through which
+            it has the records of all restore points; otherwise 0.
     """
 
     scanned: int = 0
@@ -39,6 +43,12 @@ class RestoreNote(NamedTuple):
     missing: tuple[int, int] | None = None
     outdated: str = ""
     is_refused: bool = False
+    points_commit: int = 0
+
+    @property
+    def followed_commit(self) -> int:
+        """The archive commit through which a standby's partition has everything that it is meant to have."""
+        return max(self.commit, self.points_commit)
 
     def update(self, later: RestoreNote) -> RestoreNote:
         """The ``later`` note. Records that were kept for lack of memory stay in the topic, so that fact stays too."""
@@ -49,6 +59,8 @@ class RestoreNote(NamedTuple):
         if self == NO_NOTE:
             return ""
         flags = str(int(self.has_too_many_keys))
+        if self.points_commit:
+            flags += f"{_POINTS}{self.points_commit}"
         if self.commit or self.missing or self.outdated or self.is_refused:
             fields = flags, self.commit, self.outdated, int(self.is_refused), *(self.missing or ())
             flags = _STANDBY.join(map(str, fields))
@@ -63,9 +75,11 @@ class RestoreNote(NamedTuple):
         damaged = DamagedRange(int(damage[0]), int(damage[1]), damage[2]) if damage else None
         if _STANDBY not in flags:
             return cls(int(scanned), flags == "1", damaged)
-        has_too_many_keys, commit, outdated, is_refused, *skipped = flags.split(_STANDBY)
+        first, commit, outdated, is_refused, *skipped = flags.split(_STANDBY)
+        has_too_many_keys, _, points_commit = first.partition(_POINTS)
         missing = (int(skipped[0]), int(skipped[1])) if skipped else None
-        return cls(int(scanned), has_too_many_keys == "1", damaged, int(commit), missing, outdated, is_refused == "1")
+        note = cls(int(scanned), has_too_many_keys == "1", damaged, int(commit), missing, outdated, is_refused == "1")
+        return note._replace(points_commit=int(points_commit or 0))
 
 
 NO_NOTE: Final = RestoreNote()

@@ -1,0 +1,110 @@
+"""The topics and partitions that the archive has records of, but that its last restore point doesn't include."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from sluice.api.topic import CLEANUP_POLICY
+from sluice.plan.archive.application_topics import list_state_topics
+from sluice.plan.archive.commits import ArchiveCommit, PartitionId, RestorePoint, TopicAtPoint
+from sluice.plan.archive.writer_full_copy_decisions import is_restorable
+from sluice.plan.streams_applications import has_internal_name
+from sluice.plan.text import name_items
+
+_KEEP_EVERYTHING: Final = {CLEANUP_POLICY: "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+"""Only a restore point has a topic's settings."""
+
+
+@dataclass(frozen=True)
+class LateTopics:
+    """The additions of a failover to the last restore point.
+
+    Attributes:
+        topics: the topics that the restore point doesn't have.
+        partitions: by name, the number of partitions of those of its topics that have grown since.
+        unfinished: those of the ``topics`` that may be older than the restore point, whose copy wasn't finished.
+        left_out: the topics whose archived records can't be copied.
+    """
+
+    topics: Sequence[TopicAtPoint] = ()
+    partitions: Mapping[str, int] = field(default_factory=dict)
+    unfinished: Sequence[str] = ()
+    left_out: Sequence[str] = ()
+
+    def add_to(self, wanted: Mapping[str, TopicAtPoint]) -> dict[str, TopicAtPoint]:
+        """The ``wanted`` topics of the restore point with the additions, which were empty at that point."""
+        extended = {**wanted, **{topic.name: topic for topic in self.topics}}
+        for name, count in self.partitions.items():
+            topic = wanted[name]
+            empty = [0] * (count - len(topic.ends))
+            extended[name] = replace(topic, starts=[*topic.starts, *empty], ends=[*topic.ends, *empty])
+        return extended
+
+    def remove_from_others(self, point: RestorePoint) -> RestorePoint:
+        """The restore point without the copied topics among those that it lists as not included."""
+        copied = {topic.name for topic in self.topics}
+        names = [name for name in point.other_names if name not in copied]
+        return replace(point, others=point.others - (len(point.other_names) - len(names)), other_names=names)
+
+    def list_warnings(self) -> list[str]:
+        """The warnings in the result of the failover."""
+        warnings = []
+        if self.topics:
+            warnings.append(
+                f"{name_items('topic', [topic.name for topic in self.topics], 'were')} in no restore point, so the"
+                " archive has the records, but no settings or committed offsets. Such a topic keeps all records until"
+                " you set its retention and its cleanup policy"
+            )
+        if self.partitions:
+            warnings.append(
+                f"partitions were added to {name_items('topic', sorted(self.partitions))} after the last restore point."
+                " Consumer groups have no committed offsets there, so they start according to auto.offset.reset"
+            )
+        if self.left_out:
+            warnings.append(
+                f"the archived records of {name_items('topic', self.left_out)} weren't copied, because they are in no"
+                " restore point. Such a topic contains state that wouldn't match the consumer groups' offsets, or was"
+                " created again after the last restore point"
+            )
+        return warnings
+
+
+def find_late_topics(
+    point: RestorePoint, at_point: ArchiveCommit, last: ArchiveCommit, with_state: Collection[str]
+) -> LateTopics:
+    """Compare the restore point in the commit ``at_point`` with the ``last`` commit.
+
+    ``with_state`` are the names of further topics that are useless without a restore point.
+    """
+    counts = Counter(place.topic_id for place in last.positions)
+    written = {place.topic_id for place, position in last.positions.items() if position.offset}
+    state = list_state_topics(point)
+    partitions = {
+        topic.name: counts[topic.topic_id]
+        for topic in point.topics
+        if counts[topic.topic_id] > len(topic.ends) and topic.topic_id not in state and is_restorable(topic.name)
+    }
+    replicas = max((topic.replicas for topic in point.topics), default=1)
+    taken = {topic.name for topic in point.topics}
+    new_ids = written.difference(topic.topic_id for topic in point.topics)
+    topics = []
+    left_out = set()
+    # For a short time, the archive writer keeps a deleted topic's positions, and reports the topic as stuck.
+    for topic_id in sorted(new_ids, key=lambda topic_id: (PartitionId(topic_id, 0) in last.stuck, topic_id)):
+        name = last.names[topic_id]
+        was_deleted = PartitionId(topic_id, 0) in at_point.stuck and name not in point.other_names
+        if was_deleted or not is_restorable(name):
+            continue
+        if name in taken or name in with_state or has_internal_name(name):
+            left_out.add(name)
+            continue
+        taken.add(name)
+        empty = [0] * counts[topic_id]
+        topics.append(TopicAtPoint(topic_id, name, replicas, _KEEP_EVERYTHING, empty, empty))
+    topics.sort(key=lambda topic: topic.name)
+    has_unnamed = point.others > len(point.other_names)
+    unfinished = [topic.name for topic in topics if has_unnamed or topic.name in point.other_names]
+    return LateTopics(topics, partitions, unfinished, sorted(left_out))
