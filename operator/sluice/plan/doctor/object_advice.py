@@ -529,7 +529,8 @@ def _diagnose_disks(body: Body, key: Key, *, can_grow: bool) -> Iterator[DoctorF
 
 def _diagnose_connect_offsets(body: Body, key: Key) -> Iterator[DoctorFinding]:
     """A suggestion for an Archive. It is only a note, because Sluice can't be sure what a topic is used for."""
-    listed = (body["spec"].get("topics") or {}).get("connectOffsets") or []
+    topics = (body.get("spec") or {}).get("topics") or {}
+    listed = topics.get("connectOffsets") or []
     if unlisted := [name for name in body["status"].get("unlistedConnectOffsets") or () if name not in listed]:
         what = (
             f"Kafka Connect uses this cluster, and {name_items('topic', unlisted, 'seem')} to contain its offsets. If"

@@ -181,8 +181,11 @@ class WriterSession:
             if with_point:
                 self._patience_ends = time.monotonic() + self._assignment.commit_seconds * _PATIENCE_SHARE
             await add_processed_offsets(self._admin, survey, topics.names, progress.partitions)
+            had_point = progress.pending is not None
             for place, run, key_id in progress.take_survey(topics, survey, with_point=with_point):
                 self._packs.add(place, run, key_id, topics.keys[key_id], base=False)
+            if had_point and progress.pending is None:  # at the regular time, a purge might hit the next point too
+                due = time.monotonic()
             self._keys = ("", {})
             for address in {seen.leader for seen in survey.partitions.values()} - self._fetchers.keys():
                 self._fetchers[address] = asyncio.Event()

@@ -2,7 +2,9 @@
 
 import asyncio
 import json
+import time
 import zlib
+from itertools import pairwise
 
 import pytest
 
@@ -98,6 +100,28 @@ async def test_a_point_whose_group_still_needs_purged_records_is_dropped_for_the
     assert state["left"] == 0
     assert len(bench.archive.points) == before + 1
     assert point.groups["shop"] == {bench.place(REPARTITION): 7}
+    assert bench.archive.gaps == []
+    assert await list_lacking_points(bench) == []
+
+
+@story
+async def test_purges_in_step_with_the_points_cause_no_gap_and_no_long_wait(bench):
+    kafka = bench.kafka
+    await start_application(bench)
+    purges = [0.0]
+
+    def purge_every_five_seconds(call):
+        if call.api == "DescribeAcls":
+            kafka.produce(REPARTITION, 0, "in the point")
+        elif call.api == "DescribeLogDirs" and time.time() - purges[-1] >= 5:
+            process_and_purge(kafka)
+            purges.append(time.time())
+
+    kafka.before_request = purge_every_five_seconds
+    await bench.until(lambda: len(purges) > 2 * MOST_DROPPED_POINTS)
+    times = [point.time_ms for point in bench.archive.points]
+    assert len(times) >= 2 * MOST_DROPPED_POINTS
+    assert max(later - earlier for earlier, later in pairwise(times)) <= 13_000
     assert bench.archive.gaps == []
     assert await list_lacking_points(bench) == []
 
