@@ -52,8 +52,6 @@ _SETTINGS: Final[Mapping[str, Mapping[str, str]]] = {
         "processing.guarantee": "exactly_once_v2",
         "processing.exception.handler": "org.apache.kafka.streams.errors.LogAndContinueProcessingExceptionHandler",
         "errors.dead.letter.queue.topic.name": DEAD_LETTERS,
-        # With the default of 30 seconds, a short round would rarely see a purge that is ahead of the archive writer.
-        "repartition.purge.interval.ms": "5000",
     },
     BY_USER: {"processing.guarantee": "at_least_once"},
 }
