@@ -135,7 +135,8 @@ class StandbyCopy:
 
     ``commits`` contains the archive commit at which each slice ends. ``map_topic_id`` is the id of the offset map.
     ``state_routes`` are the indexes of the routes that are copied only up to the ends of restore points. Unless
-    ``last_commit`` is 0, the workers ignore all later commits.
+    ``last_commit`` is 0, the workers ignore all later commits. They then append the tail of the restore point in
+    ``tail_commit``, unless that is 0.
     """
 
     timeline: int
@@ -143,6 +144,7 @@ class StandbyCopy:
     commits: tuple[int, ...]
     state_routes: tuple[int, ...] = ()
     last_commit: int = 0
+    tail_commit: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -247,7 +249,7 @@ class Assignment:
                     del way[optional]
         if self.archive is not None and not self.archive.commits:
             del value["archive"]["commits"]
-        for optional in ("state_routes", "last_commit") if self.standby else ():
+        for optional in ("state_routes", "last_commit", "tail_commit") if self.standby else ():
             if not value["standby"][optional]:
                 del value["standby"][optional]
         for optional in _OPTIONAL:
@@ -329,6 +331,7 @@ def _standby(value: Mapping[str, Any] | None) -> StandbyCopy | None:
         tuple(value["commits"]),
         tuple(value.get("state_routes", ())),
         value.get("last_commit", 0),
+        value.get("tail_commit", 0),
     )
 
 

@@ -21,6 +21,7 @@ from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.kafka.errors import KafkaError
 from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.plan.archive.open_transaction_delays import warn_of_held_back
 from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS, NumberedPoint, RestorePlan
@@ -32,6 +33,7 @@ from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.progress import assess_progress
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.state_topics import warn_of_newer_state, warn_of_omitted_state
+from sluice.plan.standby.tail import include_failover_tail, list_copied_ends
 from sluice.plan.standby.topics import find_erased_topics
 from sluice.plan.standby.transactions import warn_of_aborted_transactions
 from sluice.plan.text import name_items
@@ -45,6 +47,7 @@ async def finish_promotion(
 ) -> RestoreRecord:
     """Make a standby that has taken over at the point ``applied`` ready for clients, and return its final record."""
     current, record, catalog = step.current, step.record, step.repository.catalog
+    applied = include_failover_tail(record, applied)
     await workers.stop(current, record.plan, list(record.topics))
     await step.read_positions(require_stable=True)
     positions, is_failover = step.positions, request.mode is PromotionMode.FAILOVER
@@ -53,8 +56,9 @@ async def finish_promotion(
     with_holes = (hole.topic for hole in progress.holes)
     differing = tuple(sorted({*progress.outdated, *with_holes, *step.late.unfinished, *step.late.left_out}))
     if step.handover.copied is None:
+        ends = list_copied_ends(record, positions, applied.point, await read_last_commit(step))
         copied = {
-            topic.source_id: {place.partition: positions[place].offset for place in topic.places if place in positions}
+            topic.source_id: {place.partition: ends[place] for place in topic.places if place in ends}
             for topic in record.topics.values()
         }
         commit = progress.oldest_commit or applied.commit
@@ -102,6 +106,7 @@ async def _compare_with_last_commit(step: StandbyPass, applied: NumberedPoint) -
         *warn_of_newer_state(step.record, step.positions, applied.point),
         *warn_of_omitted_state(step.record, step.positions, applied.point, last),
         *step.late.list_warnings(),
+        *warn_of_held_back(applied.point),
     ]
 
 

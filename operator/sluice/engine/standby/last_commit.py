@@ -12,6 +12,7 @@ from dataclasses import replace
 from sluice.archive.errors import DamagedArchiveError
 from sluice.engine.restore.step import JOURNAL
 from sluice.engine.standby.step import StandbyPass
+from sluice.engine.standby.tail import find_tail_commit
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.restore.frozen_plan import NumberedPoint
@@ -24,7 +25,8 @@ async def fix_last_commit(step: StandbyPass, workers: StandbyWorkers, approved: 
     await workers.fence(step.current, step.record)
     await step.repository.catalog.refresh()
     last = await read_last_commit(step)
-    await step.save(replace(step.record, promotion=replace(approved, last_commit=last.number)))
+    fixed = replace(approved, last_commit=last.number, tail_commit=await find_tail_commit(step, last.number))
+    await step.save(replace(step.record, promotion=fixed))
 
 
 async def read_last_commit(step: StandbyPass) -> ArchiveCommit:

@@ -15,7 +15,9 @@ from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.standby.offsets import follow_offsets
 from sluice.engine.standby.step import StandbyPass
+from sluice.engine.standby.tail import give_up_tail
 from sluice.engine.standby.topics import look_for_other_writers
+from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.approval import REQUESTED_BY, decide_approval
@@ -25,6 +27,7 @@ from sluice.plan.standby.handover import FinalState, HandoverStage, PromotionReq
 from sluice.plan.standby.promotion import hash_promotion, is_own_request, list_left_behind
 from sluice.plan.standby.record import ApprovedPromotion
 from sluice.plan.standby.status import describe_standby
+from sluice.plan.standby.tail import include_failover_tail
 from sluice.plan.text import describe_partitions
 from sluice.plan.times import format_time
 
@@ -60,7 +63,10 @@ async def approve_promotion(step: StandbyPass, wanted: Promotion, newest: Number
         left_behind=list_left_behind(spec),
     )
     await catalog.refresh()  # thoroughly, since a failover loses every commit that it doesn't see
-    record = replace(record, promotion=ApprovedPromotion(request, approval, catalog.head.number if catalog.head else 0))
+    approved = ApprovedPromotion(request, approval, catalog.head.number if catalog.head else 0)
+    if record.tail_commit:  # a changed request continues the last stage, because no record can follow a tail
+        approved = replace(approved, last_commit=record.last_commit, tail_commit=record.tail_commit)
+    record = replace(record, promotion=approved)
     await require_unchanged(context, cluster)
     report_broken_glass(context, cluster, approval)
     status = describe_standby(record, step.positions, StandbyState.PROMOTING)
@@ -72,7 +78,7 @@ async def approve_promotion(step: StandbyPass, wanted: Promotion, newest: Number
     return None
 
 
-async def cancel_promotion(step: StandbyPass) -> None:
+async def cancel_promotion(step: StandbyPass, workers: StandbyWorkers) -> None:
     """Let the primary open again, and forget the promotion's approvals."""
     record = step.record
     if is_own_request(step.handover, record):
@@ -81,6 +87,7 @@ async def cancel_promotion(step: StandbyPass) -> None:
         request = record.promotion.request
         message = f"{request.mode.lower()} {request.id} was cancelled, and this cluster hasn't become the primary"
         await _audit_cancellation(step.current, request, message)
+        record = await give_up_tail(step, workers)
         await step.save(replace(record, promotion=None, cancellations=record.cancellations + 1))
         step.publish(Reason.PROMOTING, message)
 
@@ -106,6 +113,8 @@ async def take_over(
     if final is not None:
         await _require_all_records(step, final)
     await look_for_other_writers(step, await current.admin.describe_topics(list(record.topics)))
+    newest = include_failover_tail(record, newest)
+    applied = include_failover_tail(record, applied)
     await follow_offsets(step, newest.point, applied.point, final, is_last=True)
     if step.record is not record:  # a topic was found to differ, so the next reconciliation decides again
         raise ChangedError(str(current.cluster.key))

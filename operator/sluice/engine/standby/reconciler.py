@@ -184,7 +184,7 @@ class Standbys:
             step = await StandbyPass.open(current, known)
             if (ended := await self._finish_if_promoted(step)) is not None:
                 return ended
-            await cancel_promotion(step)
+            await cancel_promotion(step, self._workers)
             others = {id_: name for id_, name in step.handover.standbys.items() if id_ != current.kafka_id}
             await step.agree(replace(step.handover, standbys=others))
             warnings = await match_groups_to_state(step, self._workers)
@@ -310,10 +310,11 @@ async def _promote(
             case PromotionAction.WITHDRAW:
                 await step.agree(replace(step.handover, stage=HandoverStage.OPEN, request=None))
             case PromotionAction.CANCEL:
-                await cancel_promotion(step)
+                await cancel_promotion(step, workers)
             case PromotionAction.FIX_LAST_COMMIT if approved is not None:
                 await fix_last_commit(step, workers, approved)
-                if step.record.last_commit != step.seen_commit:  # the progress was judged for an earlier commit
+                # The progress was judged for an earlier commit, or without the tail.
+                if step.record.last_commit != step.seen_commit or step.assess(newest).lacks_tail:
                     return PromotionDecision(PromotionAction.WAIT, "the failover is copying the last archived records")
             case PromotionAction.TAKE_OVER if approved is not None:
                 await take_over(step, approved.request, newest, applied)

@@ -69,6 +69,7 @@ def build_standby_assignment(
             tuple(fill.commit for _, _, fill in fills),
             tuple(route for route, topic in enumerate(topics) if topic.ends_at_point),
             record.last_commit,
+            record.tail_commit,
         ),
     )
 

@@ -27,6 +27,10 @@ def include_tail(point: RestorePoint) -> RestorePoint:
         replace(topic, ends=[ends.get(PartitionId(topic.topic_id, n), end) for n, end in enumerate(topic.ends)])
         for topic in point.topics
     ]
-    return replace(
-        point, topics=topics, groups=point.tail.groups, streams_metadata=point.tail.streams_metadata, held_back={}
-    )
+    # A group that reads uncommitted records may have passed the last committed one.
+    limits = {PartitionId(topic.topic_id, n): end for topic in topics for n, end in enumerate(topic.ends)}
+    groups = {
+        group: {place: min(at, limits[place]) if place in point.held_back else at for place, at in offsets.items()}
+        for group, offsets in point.tail.groups.items()
+    }
+    return replace(point, topics=topics, groups=groups, streams_metadata=point.tail.streams_metadata, held_back={})

@@ -79,12 +79,14 @@ class ApprovedPromotion:
     """A promotion that is in the audit log. ``commit`` was the archive's newest, which a failover has to reach.
 
     ``last_commit`` is the commit at which a failover ends. It is 0 until the workers have reached ``commit``.
+    ``tail_commit`` is the commit of its restore point, if it appends that point's tail.
     """
 
     request: PromotionRequest
     approval: ReplayApproval | None
     commit: int
     last_commit: int = 0
+    tail_commit: int = 0
 
 
 @dataclass(frozen=True)
@@ -120,6 +122,11 @@ class StandbyRecord:
     def last_commit(self) -> int:
         """The archive commit after which a failover copies nothing; 0 while the standby follows all commits."""
         return self.promotion.last_commit if self.promotion else 0
+
+    @property
+    def tail_commit(self) -> int:
+        """The archive commit whose restore point's tail a failover appends, or 0."""
+        return self.promotion.tail_commit if self.promotion else 0
 
     @cached_property
     def fills(self) -> dict[TopicPartition, PartitionFill]:

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 from sluice.archive.chain import commit_name
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.commits import GapCause, PartitionId, RestorePoint
+from sluice.plan.archive.tails import list_tail_ends
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.worker.assignment import ArchiveReading, Assignment, StandbyCopy
@@ -70,6 +71,7 @@ class StandbySource(RestoreSource):
         self._paused_until: dict[PartitionId, float] = {}
         self._following: set[PartitionId] = set()
         """The partitions of the walks along new commits that are running."""
+        self._tail_ends: dict[PartitionId, int] = {}
         self._walks = self._newest = 0
         self._foreign: int | None = None
         self._has_polled = False
@@ -136,8 +138,12 @@ class StandbySource(RestoreSource):
         self._on_note()
 
     async def _restore_all(self) -> None:
+        if self._standby.tail_commit:
+            point = (await self._repository.catalog.read_commit(self._standby.tail_commit)).point
+            self._tail_ends = list_tail_ends(point) if point else {}
         await run_concurrently(
             self._poll(),
+            self._work(self._choose_before_tail, self._append_tail),
             self._work(self._choose_unfilled, self._restore_some),
             self._work(partial(self._choose_behind, is_far=False), self._follow),
             self._work(partial(self._choose_behind, is_far=True), self._follow),
@@ -286,3 +292,22 @@ class StandbySource(RestoreSource):
         note = self._notes[place]
         reached = RestoreNote(commit=commit, missing=note.missing, outdated=note.outdated, points_commit=points_commit)
         self._add_note(place, reached)
+
+    # -- the tail of a failover ---------------------------------------------------------------------------------------
+
+    def _choose_before_tail(self) -> list[PartitionId]:
+        return [
+            place
+            for place, end in self._tail_ends.items()
+            if place in self._partitions
+            and self._partitions[place].offset < end
+            and self._find_walk_start(place) >= self._standby.last_commit
+            and not (self._notes[place].outdated or place in self._following or place in self._paused_until)
+        ]
+
+    async def _append_tail(self, places: Sequence[PartitionId]) -> None:
+        ranges = {place: (self._partitions[place].offset, self._tail_ends[place]) for place in places}
+        await self._copy(ranges, self._standby.tail_commit, {})
+        for place in places:
+            if self._partitions[place].damage is None:
+                self._reach(place, self._notes[place].commit, self._notes[place].points_commit)

@@ -2,9 +2,11 @@
 
 import asyncio
 from contextlib import suppress
+from unittest.mock import patch
 
 import pytest
 
+from sluice.worker.archiver import tail_copy
 from tests.unit.engine.restore.restores import (
     advance,
     make_workers,
@@ -297,7 +299,9 @@ async def purge_behind_open_transaction(world):
     primary.commit("counter", {(REPARTITION, 0): 8}, transaction=transaction)
     primary.commit(transaction)
     primary.delete_records(REPARTITION, 0, 8)
-    assert (await archive_primary(world)).point.held_back
+    with patch.object(tail_copy, "MOST_TAIL_CHUNKS", -1):  # with a tail, the group wouldn't go back
+        point = (await archive_primary(world)).point
+    assert (bool(point.held_back), point.tail) == (True, None)
 
 
 def list_unprocessed_input(kafka):

@@ -1,0 +1,69 @@
+"""The partitions to which a failover appends the tail of its restore point."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from sluice.plan.archive.commits import ArchiveCommit, PartitionId, RestorePoint
+from sluice.plan.archive.tails import include_tail, list_tail_ends
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.restore.frozen_plan import NumberedPoint
+from sluice.plan.restore.progress import Positions
+from sluice.plan.standby.record import StandbyRecord
+
+_APPENDED: Final = "a cancelled failover has appended the records behind an open transaction"
+
+
+class _PartitionWithTail(NamedTuple):
+    place: TopicPartition
+    archived_as: PartitionId
+    start: int
+    end: int
+
+
+def include_failover_tail(record: StandbyRecord, at: NumberedPoint) -> NumberedPoint:
+    """The restore point with its tail, if the failover appends that tail."""
+    return at._replace(point=include_tail(at.point)) if at.commit == record.tail_commit else at
+
+
+def lacks_tail(record: StandbyRecord, positions: Positions, at: NumberedPoint, given_up: Collection[str]) -> bool:
+    """Whether a partition that can follow has yet to get its part of the failover's tail."""
+    if at.commit != record.tail_commit:
+        return False
+    return any(
+        positions[place].offset < end and not positions[place].note.outdated and place.topic not in given_up
+        for place, _, _, end in _list_partitions(record, positions, at.point)
+    )
+
+
+def mark_appended_topics(record: StandbyRecord, positions: Positions, point: RestorePoint) -> StandbyRecord:
+    """The record in which the topics that may have passed an open transaction are outdated."""
+    passed = _list_partitions(record, positions, point)
+    names = {each.place.topic for each in passed if positions[each.place].offset > each.start}
+    topics = [record.topics[name] for name in names]
+    return record.with_topics(*(replace(topic, outdated=topic.outdated or _APPENDED) for topic in topics))
+
+
+def list_copied_ends(
+    record: StandbyRecord, positions: Positions, point: RestorePoint, last: ArchiveCommit
+) -> dict[TopicPartition, int]:
+    """The offsets below which the standby has all records. Open transactions before a tail may commit later."""
+    ends = {place: position.offset for place, position in positions.items()}
+    if record.tail_commit:
+        for each in _list_partitions(record, positions, point):
+            ends[each.place] = min(ends[each.place], last.find_offset(each.archived_as))
+    return ends
+
+
+def _list_partitions(record: StandbyRecord, positions: Positions, point: RestorePoint) -> Iterator[_PartitionWithTail]:
+    ends = list_tail_ends(point)
+    for at_point in point.topics if ends else ():
+        topic = record.topics.get(at_point.name)
+        if topic is None or topic.source_id != at_point.topic_id:
+            continue
+        for place, start in zip(topic.places, at_point.ends, strict=False):
+            archived_as = PartitionId(topic.source_id, place.partition)
+            if archived_as in ends and place in positions:
+                yield _PartitionWithTail(place, archived_as, start, ends[archived_as])

@@ -1,0 +1,148 @@
+"""A failover beside an open transaction appends the committed records behind it, and moves no group back."""
+
+from contextlib import suppress
+
+import pytest
+
+from tests.unit.engine.archive.archives import open_bucket
+from tests.unit.engine.restore.restores import advance, read_restore, read_unconsumed, restart_operator, story
+from tests.unit.engine.standby.standbys import (
+    archive_primary,
+    change_restore_from,
+    check_copy,
+    find_topic_id,
+    follow,
+    promote,
+    read_handover,
+    read_standby,
+)
+from tests.unit.engine.standby.test_application_state import (
+    CHANGELOG,
+    archive_without_point,
+    count_click,
+    fail_over,
+    finish_counting,
+    read_values,
+    start_counting_standby,
+)
+from tests.unit.engine.world import KilledError
+
+
+async def count_behind_a_transaction(world):
+    """Count three more clicks, which lie behind an open transaction in the input and in the changelog."""
+    primary = await start_counting_standby(world)
+    transaction = primary.begin("flink", timeout_ms=900_000)
+    primary.produce("orders", 1, b"open", transaction=transaction)
+    primary.produce(CHANGELOG, 0, (b"other", b"0"), transaction=transaction)
+    primary.produce("orders", 1, b"behind")
+    for _ in range(3):
+        count_click(primary)
+    await follow(world)
+    return primary, transaction
+
+
+def check_result(world):
+    assert read_values(world.kafka, "orders", 1) == ["c 0", "c 1", "behind"]
+    assert read_values(world.kafka, CHANGELOG) == ["1", "2", "3", "4"]
+    assert read_unconsumed(world.kafka, "counter") == {("clicks", 0): []}
+    assert "incomplete" not in read_standby(world)
+
+
+@story
+async def test_the_tail_arrives_only_with_the_failover_and_no_group_goes_back(world):
+    primary, _ = await count_behind_a_transaction(world)
+    assert read_values(world.kafka, "orders", 1) == ["c 0", "c 1"]
+
+    result = await fail_over(world)
+
+    check_result(world)
+    assert not result.get("warnings")
+    # The open transaction may still commit, so it has to be among the previous primary's stranded offsets.
+    assert (await read_handover(world)).copied[find_topic_id(primary, "orders")][1] == 2
+
+
+@story
+async def test_a_transaction_without_records_behind_it_needs_no_workers(world):
+    primary = await start_counting_standby(world)
+    primary.produce("orders", 1, b"open", transaction=primary.begin("flink", timeout_ms=900_000))
+    primary.commit("billing", {("orders", 1): 3})  # it reads uncommitted records
+    count_click(primary)
+    await follow(world)
+
+    promote(world, "Failover")
+
+    assert (await advance(world, 1, workers=False))["phase"] == "Completed"
+    assert (finish_counting(world.kafka), read_unconsumed(world.kafka, "billing")["orders", 1]) == (2, [])
+
+
+@story
+async def test_a_transaction_that_commits_after_the_last_point_is_copied_and_state_still_matches(world):
+    primary, transaction = await count_behind_a_transaction(world)
+    primary.commit(transaction)
+    count_click(primary)
+    primary.offline.add(("orders", 2))
+    await archive_without_point(world)
+
+    await fail_over(world)
+
+    assert read_values(world.kafka, CHANGELOG) == ["1", "2", "3", "4"]
+    assert read_values(world.kafka, "orders", 1) == ["c 0", "c 1", "behind"]
+    assert finish_counting(world.kafka) == 5
+
+
+@story
+async def test_a_cancelled_failover_fills_the_topics_again_that_have_passed_the_transaction(world):
+    primary, transaction = await count_behind_a_transaction(world)
+    promote(world, "Failover")
+    await advance(world, 2)
+    assert (read_restore(world)["phase"], read_values(world.kafka, "orders", 1)[-1]) == ("Running", "behind")
+
+    change_restore_from(world, promote=None)
+    primary.commit(transaction)
+    await follow(world)
+    await follow(world)
+
+    check_copy(world)
+
+
+@story
+async def test_a_changed_request_continues_after_the_tail(world):
+    primary, transaction = await count_behind_a_transaction(world)
+    promote(world, "Failover")
+    await advance(world, 2)
+    primary.commit(transaction)
+    await archive_primary(world)
+
+    promote(world, "Failover", reason="INC-2")
+
+    assert (await advance(world))["phase"] == "Completed"
+    check_result(world)
+
+
+@story
+async def test_a_damaged_tail_blocks_the_failover_until_somebody_confirms_the_loss(world):
+    await count_behind_a_transaction(world)
+    repository = await open_bucket(world)
+    (pack,) = {chunk.pack.name for chunk in (await repository.catalog.find_point()).point.tail.chunks}
+    await repository.store.delete_all([pack])
+    promote(world, "Failover")
+    assert (await advance(world))["missing"] == [pack]
+
+    change_restore_from(world, allowMissing=[pack])
+
+    assert (await advance(world))["standby"]["incomplete"] == [CHANGELOG, "orders"]
+
+
+@pytest.mark.parametrize("lives", range(1, 12, 2))
+@story
+async def test_the_operator_may_die_during_the_last_stage(world, lives):
+    await count_behind_a_transaction(world)
+    promote(world, "Failover")
+    world.lives = lives
+    with suppress(KilledError):
+        await advance(world)
+    world.lives = None
+    await restart_operator(world)
+
+    assert (await advance(world))["phase"] == "Completed"
+    check_result(world)
