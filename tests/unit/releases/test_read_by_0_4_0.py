@@ -1,7 +1,16 @@
 """Release 0.4.0 gets the right results from what today's code stores, after a rollback or in the other region."""
 
 import time
+from dataclasses import replace
 
+from pydantic import TypeAdapter
+
+from sluice.api.standby import PromotionMode
+from sluice.engine.standby.workers import build_standby_assignment
+from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+from sluice.plan.standby.handover import PromotionRequest
+from sluice.plan.standby.record import ApprovedPromotion, PartitionFill, StandbyRecord, StandbyTopic
+from sluice.worker.assignment import KafkaAccess
 from tests.support.commit_metadata import commit_of_streams
 from tests.support.released_code import restore_in_release, run_in_release
 from tests.unit.engine.restore.restores import advance, archive_kafka, read_records, read_unconsumed, story
@@ -73,3 +82,25 @@ async def test_it_restores_a_repartition_topic_whose_purged_offsets_are_in_empty
     restored = restore_in_release(copy_objects(world), time.time())
     assert restored["status"]["phase"] == "Completed"
     assert restored["unread"]["shop"] == read_unconsumed(world.kafka, "shop")
+
+
+def test_it_continues_a_standby_whose_state_ends_at_a_restore_point():
+    def read(stored_record, assignment, note):
+        from pydantic import TypeAdapter
+
+        from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+        from sluice.plan.standby.record import StandbyRecord
+        from sluice.worker.assignment import Assignment
+
+        (fill,) = TypeAdapter(StandbyRecord).validate_json(stored_record).fills.values()
+        return tuple(fill), list(Assignment.from_json(assignment).standby.commits), tuple(RestoreNote.read(note))
+
+    topic = StandbyTopic("state", "a", "b", 1, {}, 0, False, (PartitionFill(0, 5, 3, 0),), ends_at_point=True)
+    request = PromotionRequest("plan", PromotionMode.FAILOVER, "west", "kafka/demo", 0)
+    record = StandbyRecord("main", "id", 1, "east", "west", 1, "", None, "map", {"state": topic})
+    record = replace(record, promotion=ApprovedPromotion(request, None, 8, last_commit=9))
+    stored = TypeAdapter(StandbyRecord).dump_json(record).decode()
+    assignment = build_standby_assignment(record, "demo", "run", KafkaAccess(()), {"state": 1000}).to_json()
+    note = RestoreNote(commit=4, points_commit=9).to_text()
+    expected = ((0, 5, 3, 0), [3], (0, False, None, 4, None, "", False))
+    assert run_in_release(read, stored, assignment, note) == expected
