@@ -96,8 +96,8 @@ class ChunkWalk:
                     f"archive commits {first} to {last} are missing records that their summaries list; verify the"
                     " archive"
                 )
-        if found := [chunk for chunk in self._tail if chunk.place not in self._dropped]:
-            yield found
+        if tail := [chunk for chunk in self._tail if chunk.place not in self._dropped]:
+            yield [*tail]
 
     def _has_next(self, summary: CommitSummary) -> bool:
         # A restore may need a base that the summary lacks, since an unclean election after the base has cut it off.

@@ -35,7 +35,7 @@ async def find_state_fill_ends(
     """
     ends = {PartitionId(topic.topic_id, number): end for topic in topics for number, end in enumerate(topic.ends)}
     first = max(1, catalog.amendments.expiry.first_commit, newest.number - _MOST_COMMITS)
-    found = {}
+    found: dict[PartitionId, FillEnd] = {}
     commit = newest
     while True:
         passing = list_passing_partitions(commit, ends)
