@@ -335,3 +335,19 @@ async def test_retention_and_compaction_leave_the_same_records(tmp_path, own, dr
             await pair.write("alter", lambda c: c.admin.alter_topic_configs(both))
             pair.double.clean()
             await pair.read("log with both", lambda c: requests.read_log(c.admin, names[-1]))
+
+
+async def test_compaction_spares_the_active_segment_even_if_each_batch_is_a_segment(tmp_path, own, draw):
+    config = {"cleanup.policy": "compact", "segment.ms": str(HOUR), "min.cleanable.dirty.ratio": "0"}
+    now = int(time.time() * 1000)
+    with start_cluster(tmp_path / "cluster", config={"log.cleaner.backoff.ms": "100"}) as cluster:
+        async with pair_with(cluster, own, draw) as pair:
+            pair.double.rolls_every_batch = True
+            await pair.write("create", lambda c: requests.create_topic(c.admin, own, 1, config))
+            # The real broker starts a segment for each batch, because their timestamps are two hours apart.
+            for age, offsets in ((6, [0, 1]), (4, [1, 2, 3]), (2, [3, 4, 5])):
+                records = [Record(offset, b"key", b"value", (), now - age * HOUR, 0.0) for offset in range(2)]
+                await pair.write("produce", lambda c, x=records: requests.produce(c.admin, own, x), metadata=False)
+                pair.double.clean()
+                await pair.read("log", lambda c: requests.read_log(c.admin, own))
+                assert [offset for offset, *_ in pair.last_answer[-1]] == offsets

@@ -43,8 +43,9 @@ but ``super_users``: ``allows(principal, "Read", "Topic", name)``.
   ``remove_acl(acl)``, ``set_quotas(user, changes)``, ``set_broker_config(changes)``, ``start_broker``, ``stop_broker``
 
 **Time.** ``clean()`` does what Kafka does by itself: retention, compaction, the expiry of offsets and groups, and
-timeouts of transactions. With ``rolls_every_batch`` (the default) records go as early as Kafka may let them. Without
-it they go as late: segments roll by their settings, and compaction spares the active one and waits for its ratio.
+timeouts of transactions. With ``rolls_every_batch`` (the default) records go as early as Kafka may let them, because
+each batch is a segment. Without it they go as late: segments roll by their settings, and compaction waits for its
+ratio. Either way, compaction spares the active segment until another batch or ``partition.roll()`` closes it.
 
 **Journal.** ``journal`` has a `Change` (time, principal, kind, subject, before, after, cause, records) for each change.
 The principal is None for direct acts and ``clean()``.

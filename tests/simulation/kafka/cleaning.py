@@ -44,8 +44,8 @@ def _list_cleanable(partition, now):
     lag, stable = topic.number("min.compaction.lag.ms"), partition.stable_end
     segments = partition.list_segments()
     eager = topic.kafka.rolls_every_batch
-    if not eager and segments and segments[-1][0].base >= partition.segment_starts[-1]:
-        segments.pop()
+    if segments and segments[-1][0].base >= partition.segment_starts[-1]:
+        segments.pop()  # the active segment: its records are neither removed, nor do they supersede others
     batches = []
     for segment in segments:
         young = lag > 0 and segment[-1].last >= partition.compacted_to and _newest_time(segment) > now - lag

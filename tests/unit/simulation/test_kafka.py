@@ -152,11 +152,26 @@ def test_retention_takes_records_as_early_or_as_late_as_kafka_may(kafka, clock, 
 def test_compaction_keeps_a_tombstone_for_a_day(kafka, clock):
     kafka.set_config("orders", {"cleanup.policy": "compact"})
     kafka.produce("orders", 0, ("a", "1"), ("b", "2"), ("a", None))
+    kafka.produce("orders", 0, ("c", "3"))
     kafka.clean()
-    assert list_values(kafka) == [b"2", None]
+    assert list_values(kafka) == [b"2", None, b"3"]
     clock.now += DAY
     kafka.clean()
-    assert list_values(kafka) == [b"2"]
+    assert list_values(kafka) == [b"2", b"3"]
+
+
+@pytest.mark.parametrize("eager", [True, False])
+def test_compaction_spares_the_active_segment(kafka, clock, eager):
+    kafka.rolls_every_batch = eager
+    kafka.set_config("orders", {"cleanup.policy": "compact"})
+    kafka.produce("orders", 0, ("a", "1"))
+    kafka.produce("orders", 0, ("a", "2"), ("a", "3"))
+    clock.now += 30 * DAY
+    kafka.clean()
+    assert list_values(kafka) == [b"1", b"2", b"3"]
+    kafka.produce("orders", 0, ("a", "4"))
+    kafka.clean()
+    assert list_values(kafka) == [b"3", b"4"]
 
 
 def test_offsets_expire_a_week_after_the_last_member_has_left(kafka, clock):

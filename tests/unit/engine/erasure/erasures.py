@@ -92,7 +92,12 @@ def resume_compaction(world, broker):
 
 
 def compact_all(world):
-    """Compact whatever the ratio, on the brokers whose cleaner runs. Tombstones go a day after the first time."""
+    """Close the active segments, and compact whatever the ratio, on the brokers whose cleaner runs.
+
+    Tombstones go a day after the first time.
+    """
+    for partition in world.customers.log.partitions:
+        partition.roll()
     world.kafka.rolls_every_batch = True
     world.kafka.clean()
     world.kafka.rolls_every_batch = False
