@@ -16,13 +16,15 @@ from sluice.engine.group.recommit_restored_topic_offsets import WindowOffsets
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.group.start_positions import GroupStarts
 from sluice.engine.group.step_interface import GroupScan, ObservedGroup
+from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import ResultsByKey
+from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.plan.group.lag import Lag, Lags, PartitionEnds, assess_group_lag, count_uncommitted
 from sluice.plan.group.members import DEAD
 from sluice.plan.group.repartition_lag import correct_repartition_lags, list_repartition_topics
+from sluice.plan.group.restored_starts import add_restored_topics, may_skip_restored_records
 from sluice.plan.group.start_positions import group_id, partitions_of, read_started_topics
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.read_only import is_read_only
@@ -98,6 +100,12 @@ class GroupScanner:
         starts = GroupStarts(self._context, admin, cluster, cluster_id, known.topics)
         unstarted = _find_unstarted([group for group in groups if group.key not in errors], known, committed.found)
         history = {group.key: read_started_topics(group, cluster, cluster_id, known.topics) for group in unstarted}
+        first_seen = [group for group in unstarted if may_skip_restored_records(group, history[group.key])]
+        errors |= await self._read_restored(scan, first_seen)
+        unstarted = [group for group in unstarted if group.key not in errors]
+        for group in unstarted:
+            found = committed.found[group_id(group)]
+            history[group.key] = add_restored_topics(history[group.key], group, known.topics, found, scan.restored)
         dead = {group.key for group in unstarted if known.memberships.get(group_id(group)) == DEAD}
         lacking = UnstartedGroups(
             admin, cluster, cluster_id, is_read_only(cluster), known, unstarted, committed.found, history
@@ -159,6 +167,15 @@ class GroupScanner:
         scan.topics, scan.ends, scan.withheld = dict(known.topics), ends, starts.withheld
         scan.resources = [group for group in groups if group.key not in errors]
         return errors | await check_positions(self._context, scan, now.timestamp() - memory.since)
+
+    async def _read_restored(self, scan: GroupScan, groups: Sequence[ConsumerGroup]) -> dict[Key, Exception]:
+        """Read the restored topics, which only these groups need. Returns their errors if that fails."""
+        if groups:
+            try:
+                scan.restored = await self._context.restores.read(scan.cluster.key)
+            except (KafkaError, WaitingError) as error:
+                return {group.key: error for group in groups}
+        return {}
 
 
 async def _read_repartitions(

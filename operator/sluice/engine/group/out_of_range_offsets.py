@@ -24,7 +24,6 @@ from sluice.plan.group.lag import assess_group_lag, describe_out_of_range
 from sluice.plan.group.lost_offsets import OffsetFinding, add_former_topic_ids
 from sluice.plan.group.offset_notices import new_notice
 from sluice.plan.group.snapshot import Positions
-from sluice.plan.group.start_positions import read_started_topics
 from sluice.plan.streams_applications import is_repartition_of
 
 logger = logging.getLogger(__name__)
@@ -69,7 +68,7 @@ async def _check(context: Context, scan: GroupScan, observed: ObservedGroup, wat
         await notify(
             Reason.POSITION_OUT_OF_RANGE, _describe(strays), loss=offset_notices.loses_records(strays, scan.ends)
         )
-    history = add_former_topic_ids(read_started_topics(group, scan.cluster, scan.cluster_id, scan.topics), finding)
+    history = add_former_topic_ids(scan.read_history(observed), finding)
     recreated = offset_notices.describe_recreated_topics(group.spec, scan.topics, history)
     is_news = await notify(Reason.TOPIC_RECREATED, recreated)
     is_news |= all(notice.message != recreated for notice in group.status.notices)  # published with the start position

@@ -24,7 +24,7 @@ from sluice.plan.group.share_groups import (
     plan_settings,
     share_group_settings,
 )
-from sluice.plan.group.start_positions import plan_start, read_started_topics
+from sluice.plan.group.start_positions import plan_start
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.read_only import describe_pending_changes
 
@@ -108,7 +108,7 @@ def _lacks_start_offset(scan: GroupScan, observed: ObservedGroup) -> bool:
     spec = observed.group.spec
     if spec.start_position.from_ is not StartFrom.LATEST:
         return False
-    history = read_started_topics(observed.group, scan.cluster, scan.cluster_id, scan.topics)
+    history = scan.read_history(observed)
     missing = any(name not in scan.topics for name in spec.topics) and not observed.committed
     return missing or bool(plan_start(spec, scan.topics, observed.committed, history).latest)
 

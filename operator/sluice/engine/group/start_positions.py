@@ -27,6 +27,7 @@ from sluice.plan.group.offset_notices import (
     warn_of_earliest_start,
     warn_of_repeated_start,
 )
+from sluice.plan.group.restored_starts import warn_of_restored_start
 from sluice.plan.group.share_groups import explain_wrong_type
 from sluice.plan.group.start_positions import (
     KnownTopics,
@@ -120,7 +121,10 @@ class GroupStarts:
         again = warn_of_repeated_start(
             group.spec, self._topics, history, {**dict.fromkeys([*kept, *to_end], 0), **committed}
         )
-        if message := ". Also, ".join(filter(None, [warn_of_earliest_start(kept) if kept else None, again])):
+        reasons = [warn_of_earliest_start(kept) if kept else None, again]
+        if restored := sorted(place for place in plan.earliest if place.topic in history.restored):
+            reasons.append(warn_of_restored_start(group, restored))
+        if message := ". Also, ".join(filter(None, reasons)):
             notice = new_notice(Reason.NO_OFFSET, message, self._context.clock(), loss=False)
             await notify_once(self._context, group, notice)
         if plan.latest or plan.at_time:

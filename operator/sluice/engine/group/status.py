@@ -21,7 +21,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import StepReport
 from sluice.plan.group.dead_letters import find_own_topic_problem
 from sluice.plan.group.readiness import Readiness, group_readiness
-from sluice.plan.group.start_positions import read_started_topics, update_started_topics
+from sluice.plan.group.start_positions import update_started_topics
 from sluice.plan.read_only import describe_pending_changes
 from sluice.plan.text import format_count
 
@@ -122,7 +122,7 @@ class StatusWriter:
 
     def _status(self, scan: GroupScan, observed: ObservedGroup, content: _Content) -> ConsumerGroupStatus:
         group = observed.group
-        before = read_started_topics(group, scan.cluster, scan.cluster_id, scan.topics)
+        before = scan.read_history(observed)
         history = update_started_topics(group.spec.topics, scan.topics, observed.committed.keys(), before)
         fields: dict[str, Any] = {name: value for report in content.reports for name, value in report.fields.items()}
         return ConsumerGroupStatus(

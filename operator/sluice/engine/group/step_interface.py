@@ -16,8 +16,11 @@ from sluice.engine.runtime.steps import ReportingStep
 from sluice.plan.group.lag import Lag, LagVerdict, PartitionEnds
 from sluice.plan.group.lost_offsets import OffsetFinding
 from sluice.plan.group.members import Membership
+from sluice.plan.group.restored_starts import add_restored_topics
 from sluice.plan.group.snapshot import OffsetMetadata
+from sluice.plan.group.start_positions import KnownTopics, read_started_topics
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.restored_topics import NOT_RESTORED, RestoredTopics
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +75,7 @@ class GroupScan(ClusterScan[ConsumerGroup]):
         topics: the groups' ``spec.topics`` and repartition topics that exist, up to a minute old.
         ends: first and end offsets of their partitions, where the leader answered.
         withheld: numbers of partitions that get no start position, because the cluster is read-only.
+        restored: the topics of the cluster's restore or promotion; only read if a group's start depends on them.
     """
 
     cluster_id: str = field(init=False)
@@ -81,6 +85,12 @@ class GroupScan(ClusterScan[ConsumerGroup]):
     ends: Mapping[TopicPartition, PartitionEnds] = field(init=False)
     withheld: Mapping[Key, int] = field(init=False)
     observed: dict[Key, ObservedGroup] = field(init=False)
+    restored: RestoredTopics = field(init=False, default=NOT_RESTORED)
+
+    def read_history(self, observed: ObservedGroup) -> KnownTopics:
+        """A group's topics as Sluice knew them before this scan."""
+        history = read_started_topics(observed.group, self.cluster, self.cluster_id, self.topics)
+        return add_restored_topics(history, observed.group, self.topics, observed.committed, self.restored)
 
     @property
     def groups(self) -> list[ObservedGroup]:

@@ -30,11 +30,13 @@ class KnownTopics:
         topic_ids: Kafka's ids of the topics in which it has had offsets: one that was created again has another.
         partitions: numbers of partitions that all its topics had, from the first scan on. Higher ones are new.
         unstarted: Kafka's ids of its other topics.
+        restored: the topics whose ``partitions`` don't come from the status, but from `restored_starts`.
     """
 
     topic_ids: Mapping[str, str] = field(default_factory=dict)
     partitions: Mapping[str, int] = field(default_factory=dict)
     unstarted: Mapping[str, str] = field(default_factory=dict)
+    restored: frozenset[str] = frozenset()
 
 
 def read_started_topics(
