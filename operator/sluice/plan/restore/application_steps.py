@@ -12,16 +12,19 @@ from sluice.plan.text import join_some
 
 _MOST_IN_MESSAGE: Final = 10
 _CHECKPOINTS: Final = (
-    "Sluice can't recognize jobs that store offsets in checkpoints, as Flink's do. Start such a job from its group's"
-    " committed offsets, and discard the offsets and transactions in its checkpoints, because they belong to the old"
-    " cluster"
+    "Sluice can't recognize jobs that store offsets in checkpoints, as Flink's do. Such a job has to discard the"
+    " offsets and transactions in its checkpoint, and start from its group's committed offsets with the state that"
+    " matches them. For a switchover, stop the job's input, and take a savepoint only when its group has no lag. After"
+    " a failover or a restore, use the checkpoint from the time of the groups' offsets, which may not be the newest"
 )
 
 
 def list_application_steps(point: RestorePoint, *, is_switchover: bool = False) -> list[ApplicationStep]:
     """One step for each type of application in a restore point. Set ``is_switchover`` once nothing can be lost."""
     steps = []
-    if ids := [application.id for application in list_applications(point)]:
+    # An application without internal topics may still have a state directory, for example for a global table.
+    with_metadata = [group for group, metadata in (point.streams_metadata or {}).items() if metadata]
+    if ids := sorted({*with_metadata, *(application.id for application in list_applications(point))}):
         message = (
             f"Kafka Streams ({join_some(ids, _MOST_IN_MESSAGE)}): delete the state directory of every instance before"
             " it starts against this cluster. A directory that is kept refers to the old cluster's offsets, which"
@@ -36,8 +39,9 @@ def list_application_steps(point: RestorePoint, *, is_switchover: bool = False) 
         if not is_switchover:
             message += (
                 ". After a failover or a restore, a source connector such as Debezium skips changes without an error,"
-                " unless its database has kept them. If it hasn't, stop the connector, delete its offsets, empty its"
-                " target, and resume it to take a new snapshot"
+                " unless its database can send them again, as PostgreSQL can with lsn.flush.mode=manual. Otherwise,"
+                " stop the connector, wait until the sinks have no lag, empty their tables, delete the connector's"
+                " offsets, and resume it to take a new snapshot"
             )
         steps.append(_make_step(ApplicationType.KAFKA_CONNECT, topics, message))
     return [*steps, ApplicationStep(type=ApplicationType.CHECKPOINTS, message=_CHECKPOINTS)]

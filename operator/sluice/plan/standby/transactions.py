@@ -85,8 +85,8 @@ def describe_long_transactions(names: Sequence[str] | None, *, can_abort: bool) 
     if not can_abort:
         return f"{found}. A switchover waits until they have ended"
     return (
-        f"{found}. A switchover aborts them, and a Flink job then loses their records without failing. Stop such a job"
-        " with a savepoint first"
+        f"{found}. A switchover aborts them, and a Flink job then loses their records without failing. First stop the"
+        " job's input, wait until its group has no lag, and then stop the job with a savepoint"
     )
 
 

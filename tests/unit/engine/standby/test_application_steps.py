@@ -8,6 +8,8 @@ from sluice.journal.restore_record import RestoreRecords, encode_record
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.standby.handover import PrimaryReport
+from tests.simulation.kafka.groups import Commit
+from tests.support.commit_metadata import commit_of_streams
 from tests.unit.engine.restore.restores import advance, archive_kafka, lose_everything, story
 from tests.unit.engine.standby.standbys import (
     change_handover,
@@ -101,3 +103,14 @@ def test_connect_needs_a_new_snapshot_only_if_records_may_be_lost():
     connect, _ = list_application_steps(point)
     assert (connect.names, "new snapshot" in connect.message) == (["connect-offsets"], True)
     assert "snapshot" not in list_application_steps(point, is_switchover=True)[0].message
+
+
+@story
+async def test_an_application_that_keeps_only_a_global_table_is_recognized_by_its_metadata(world):
+    world.kafka.commit("enricher", {("orders", 0): commit_of_streams(7, 5000)})
+    world.kafka.commit("parallel", {("orders", 0): Commit(7, "done: 9, 11")})
+    await archive_kafka(world)
+    await lose_everything(world)
+    result = await advance(world)
+    assert list_names(result) == {"KafkaStreams": ["enricher"], "Checkpoints": None}
+    assert "follow the steps in status.restore.applications" in result["message"]
