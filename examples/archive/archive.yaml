@@ -1,4 +1,4 @@
-# Archives the Topics with the label archive=yes. docs/guides/archive.md explains how to create the two Secrets.
+# Archives all topics. docs/guides/archive.md explains how to create the two Secrets.
 apiVersion: sluice.dev/v1alpha1
 kind: Archive
 metadata:
@@ -6,9 +6,7 @@ metadata:
   namespace: sluice-demo
 spec:
   clusterRef: {name: demo}
-  topics:
-    selector:
-      matchLabels: {archive: "yes"}
+  topics: {all: true}
   storage: {url: "s3://acme-kafka/main", region: eu-central-1, secretName: bucket}
   # Add confirmedCopy once a copy of the key is stored elsewhere. The Ready condition shows the value to use.
   encryption: {secretName: archive-root}

@@ -412,7 +412,8 @@ class ArchiveStatus(Status):
     )
     older_points: OlderPoints | None = Field(default=None, description="How far back restore points reach.")
     held_back: HeldBackPartitions | None = Field(
-        default=None, description="Partitions that the newest restore point includes only up to an open transaction."
+        default=None,
+        description="Partitions that the newest restore point includes only up to an open transaction. Not set if the restore point includes the committed records behind that transaction.",
     )
     topics: int | None = Field(default=None, description="Number of archived topics, including Sluice's own.")
     topic_names: list[str] = Field(

@@ -771,7 +771,8 @@ spec:
                 - oldest
                 type: object
               heldBack:
-                description: Partitions that the newest restore point includes only up to an open transaction.
+                description: Partitions that the newest restore point includes only up to an open transaction. Not set if
+                  the restore point includes the committed records behind that transaction.
                 properties:
                   count:
                     description: Number of affected partitions.
