@@ -242,7 +242,10 @@ class RestoreSource:
         """Start at the groups' offsets in the restore point. If that can't be read, all records are kept."""
         searches = {place: BoundarySearch(start, end, None) for place, (start, end) in ranges.items()}
         try:
-            point = (await self._repository.catalog.read_commit(commit)).point
+            found = await self._repository.catalog.read_commit(commit)
+            if found.point is None and found.point_commit:  # a standby's fill of state ends between restore points
+                found = await self._repository.catalog.read_commit(found.point_commit)
+            point = found.point
         except DamagedArchiveError:  # the copy reports it, if the commit has records that are needed
             return searches
         if point is None:

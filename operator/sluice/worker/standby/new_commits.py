@@ -66,7 +66,7 @@ class NewCommitsWalk(ChunkWalk):
                     self.foreign = commit.number
                     break
                 self._stop_outdated(commit)
-                self._limits.note_commit(commit)
+                self._limits.note_commit(commit, self._after)
                 newest, chunks = commit, self._select_new(commit.number, await self._read_chunks(commit))
                 yield [*chunks]
                 size += sum(chunk.size for chunk in chunks)

@@ -8,7 +8,7 @@ return to the first commit that isn't copied completely. So nothing is read agai
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 
 from sluice.kafka.records.leader_epochs import UNKNOWN
 from sluice.plan.archive.commits import ArchiveCommit, Chunk, PartitionId
@@ -29,12 +29,14 @@ class PointLimits:
         self.copied: dict[PartitionId, int] = {}
         self.reached: dict[PartitionId, int] = {}
 
-    def note_commit(self, commit: ArchiveCommit) -> None:
-        """Take in the walk's next commit."""
+    def note_commit(self, commit: ArchiveCommit, following: Container[PartitionId]) -> None:
+        """Take in the walk's next commit. It counts only for the partitions that are still ``following``."""
         if not self._limits:
             return
         ends = {topic.topic_id: topic.ends for topic in commit.point.topics} if commit.point else {}
         for place, limit in self._limits.items():
+            if place not in following:
+                continue
             of_topic = ends.get(place.topic_id, ())
             if place.partition < len(of_topic) and of_topic[place.partition] > limit:
                 self.raised[place] = of_topic[place.partition]

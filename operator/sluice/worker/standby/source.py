@@ -271,6 +271,10 @@ class StandbySource(RestoreSource):
         self._limits |= limits.raised
         for place in places:
             if place in walk.outdated:
+                if place in limited and self._partitions[place].damage is None:
+                    if place in limits.raised:
+                        continue  # the next walk copies up to that restore point, and then stops at the same gap
+                    self._reach_limit(place, limits)
                 self._add_note(place, self._notes[place]._replace(outdated=walk.outdated[place].value))
             elif place in walk.ends and self._partitions[place].damage is None:
                 if place in limited:

@@ -104,3 +104,18 @@ async def test_workers_copy_nothing_after_the_last_commit(sites):
         await asyncio.sleep(10)
 
     assert (sites.copied(), sites.note().commit) == (list(range(6)), last)
+
+
+@with_sites
+async def test_a_partition_reaches_the_last_restore_point_before_it_stops_at_an_unclean_election(sites):
+    await archive_six_more_records(sites)
+    await append_point(sites, 7)
+    point_commit = sites.head
+    place = PartitionId(sites.primary.topics["orders"].id, 0)
+    await append_commit(sites, gaps=[Gap(place, 8, 9, GapCause.REPLACED)])
+    async with sites.following():
+        await wait_until(lambda: sites.note().outdated == "Replaced")
+
+    assert sites.copied() == list(range(7))
+    # With an earlier commit in the note, the operator would fill the topic from that restore point again and again.
+    assert sites.note().followed_commit == point_commit
