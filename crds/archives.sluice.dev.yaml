@@ -1148,6 +1148,12 @@ spec:
                     type: array
                     description: The compacted topics in `stranded`. Their replay has to skip keys that the new primary has
                       newer values for.
+                  stateTopics:
+                    items:
+                      type: string
+                    type: array
+                    description: The topics in `stranded` that contain applications' state. Don't replay their records, because
+                      these wouldn't match the consumer groups' offsets on the new primary.
                 required:
                 - stage
                 - message

@@ -4560,7 +4560,7 @@ spec:
                           type: string
                         type: array
                         description: After the promotion, the first 100 topics that may also be missing records from before
-                          `completeUntil`.
+                          `completeUntil`, or that contain state that is newer than the groups' offsets.
                       previousPrimary:
                         description: After the promotion, the state of the cluster that was the primary.
                         properties:

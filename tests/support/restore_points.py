@@ -21,7 +21,12 @@ _DAY_MS = 86_400_000
 
 
 async def take_point(
-    connect: Callable[[], ObjectStore], address: str, kafka_id: str, names: Mapping[str, str], folder: Path
+    connect: Callable[[], ObjectStore],
+    address: str,
+    kafka_id: str,
+    names: Mapping[str, str],
+    folder: Path,
+    connect_offsets: frozenset[str] = frozenset(),
 ) -> ArchiveCommit:
     """Archive the topics with these ``names`` by id up to a new restore point, and return its commit."""
     repository, now_ms = await ArchiveRepository.create(connect(), make_root_key()), int(time.time() * 1000)
@@ -29,7 +34,8 @@ async def take_point(
     timeline = (catalog.amendments.timelines or [NewTimeline(1, kafka_id)])[-1]
     await catalog.amend(timeline)
     keys = await keyrings.ensure(names, [format_key_day(now_ms + day * _DAY_MS) for day in range(2)])
-    (folder / "topics").write_bytes(WriterTopics(names, keys, await keyrings.index_keys()).to_bytes())
+    topics = WriterTopics(names, keys, await keyrings.index_keys(), connect_offsets=connect_offsets)
+    (folder / "topics").write_bytes(topics.to_bytes())
     archive_id, url = repository.identity.archive_id, repository.store.url
     group = f"sluice-archive.{archive_id}"
     assignment = WriterAssignment(

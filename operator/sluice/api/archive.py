@@ -385,6 +385,10 @@ class HandoverStatus(Model):
         default=None,
         description="The compacted topics in `stranded`. Their replay has to skip keys that the new primary has newer values for.",
     )
+    state_topics: list[str] | None = Field(
+        default=None,
+        description="The topics in `stranded` that contain applications' state. Don't replay their records, because these wouldn't match the consumer groups' offsets on the new primary.",
+    )
 
 
 class ArchiveStatus(Status):

@@ -315,7 +315,7 @@ def test_a_failover_that_has_skipped_a_topic_is_incomplete(regions):
     regions.later = [
         report("it is the primary", "Completed", state="Promoted", promotion="Failover", incomplete=["clicks"])
     ]
-    assert "missing records of topic clicks" in run("standby failover west --reason INC-1", 3).stderr
+    assert "missing or inconsistent records in topic clicks" in run("standby failover west --reason INC-1", 3).stderr
 
 
 def test_a_previous_primary_that_may_have_further_records_is_a_problem(regions):
@@ -405,6 +405,14 @@ def test_stranded_records_are_replayed_to_the_cluster_with_the_new_primarys_kafk
     spec = yaml.safe_load(run("standby show east --replays").stdout)["spec"]
     assert ReplayJobSpec.model_validate(spec).ordering == "SkipSuperseded"
     assert spec["target"]["clusterRef"]["name"] == "west"
+
+
+def test_stranded_state_of_applications_gets_no_replay(regions):
+    regions.hand_over(STRANDED | {"stateTopics": ["orders"]})
+    assert "ReplayJob" not in run("standby show east", 1).stdout
+    printed = run("standby show east --replays")
+    assert "ReplayJob" not in printed.stdout
+    assert "topic orders" in printed.stderr
 
 
 @pytest.mark.parametrize("handover", [CLOSING | {"stage": "Promoted"}, STRANDED | {"strandedPartitions": 9000}])

@@ -240,7 +240,8 @@ def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: Standby
     for warning in restore.warnings:
         print_note(f"warning: {warning}")
     if standby.incomplete:
-        return print_note(f"{name} may be missing records of {name_items('topic', standby.incomplete)}", INCOMPLETE)
+        topics = name_items("topic", standby.incomplete)
+        return print_note(f"{name} may have missing or inconsistent records in {topics}", INCOMPLETE)
     if wanted is PromotionMode.FAILOVER:
         return 0
     if standby.promotion is PromotionMode.FAILOVER:

@@ -27,7 +27,7 @@ from sluice.kube.client import Kube
 from sluice.plan.browse.standby_view import StandbySummary, summarise_standby
 from sluice.plan.handover.stranded_replays import build_stranded_replays
 from sluice.plan.standby.handover import HandoverStage
-from sluice.plan.text import format_count, join_some
+from sluice.plan.text import format_count, join_some, name_items
 
 _NEW_PRIMARY: Final = "new-primary"
 """The target of the replays while no MessagingCluster here connects to the new primary."""
@@ -191,7 +191,7 @@ async def _show_primary(kube: Kube, cluster: Cluster, archive: Archive, handover
     text = join_sections(format_fields(fields), _format_stranded(handover.stranded), manifests)
     code = 0 if handover.stage == HandoverStage.OPEN and not stale else INCOMPLETE
     if is_replaced:
-        code = _check_completeness(handover) or (1 if replays or handover.may_have_more else 0)
+        code = _check_completeness(handover) or (1 if handover.stranded or handover.may_have_more else 0)
     return _StandbySection(text, {"name": archive.name, **handover.manifest(), "replayJobs": replays}, code)
 
 
@@ -215,7 +215,11 @@ def _check_completeness(handover: HandoverStatus) -> int:
 
 async def _build_replays(kube: Kube, cluster: Cluster, handover: HandoverStatus) -> list[dict[str, Any]]:
     """Find the target by its Kafka id, because in another Kubernetes cluster it may have this cluster's own name."""
-    if not handover.stranded or handover.id is None:
+    state = handover.state_topics or []
+    if state:
+        print_note(f"Sluice offers no replay of {name_items('topic', state)}, to keep applications' state consistent")
+    stranded = [each for each in handover.stranded or () if each.topic not in state]
+    if not stranded or handover.id is None:
         return []
     hidden = "you don't have permission to look for the new primary in other namespaces"
     targets = [
@@ -238,5 +242,5 @@ async def _build_replays(kube: Kube, cluster: Cluster, handover: HandoverStatus)
         default=Key(objects.KIND, cluster.namespace, _NEW_PRIMARY),
     )
     return build_stranded_replays(
-        handover.stranded, handover.id, source=cluster.key, target=target, compacted=handover.compacted or ()
+        stranded, handover.id, source=cluster.key, target=target, compacted=handover.compacted or ()
     )

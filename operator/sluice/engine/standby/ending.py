@@ -32,7 +32,7 @@ from sluice.plan.standby.groups import with_final_groups
 from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.progress import assess_progress
 from sluice.plan.standby.record import StandbyRecord
-from sluice.plan.standby.state_topics import warn_of_newer_state, warn_of_omitted_state
+from sluice.plan.standby.state_topics import list_newer_state, warn_of_newer_state, warn_of_omitted_state
 from sluice.plan.standby.tail import include_failover_tail, list_copied_ends
 from sluice.plan.standby.topics import find_erased_topics
 from sluice.plan.standby.transactions import warn_of_aborted_transactions
@@ -54,7 +54,8 @@ async def finish_promotion(
     of_failover = await _compare_with_last_commit(step, applied) if is_failover else []
     progress = step.assess(applied)
     with_holes = (hole.topic for hole in progress.holes)
-    differing = tuple(sorted({*progress.outdated, *with_holes, *step.late.unfinished, *step.late.left_out}))
+    newer = list_newer_state(record, positions, applied.point) if is_failover else []
+    differing = tuple(sorted({*progress.outdated, *with_holes, *newer, *step.late.unfinished, *step.late.left_out}))
     if step.handover.copied is None:
         ends = list_copied_ends(record, positions, applied.point, await read_last_commit(step))
         copied = {
@@ -62,7 +63,9 @@ async def finish_promotion(
             for topic in record.topics.values()
         }
         commit = progress.oldest_commit or applied.commit
-        await step.agree(replace(step.handover, copied=copied, copied_commit=commit, incomplete=differing))
+        state = {*step.late.with_state, *(name for name, topic in record.topics.items() if topic.ends_at_point)}
+        reported = replace(step.handover, copied=copied, copied_commit=commit, incomplete=differing)
+        await step.agree(replace(reported, state_topics=tuple(sorted(state)) if is_failover else ()))
     plan = await _add_other_ids(step.plan_at(applied), catalog)
     if is_failover:  # the ledger may list replays whose records were lost
         plan = replace(plan, held_back_ms=applied.point.complete_ms)

@@ -310,11 +310,15 @@ async def _promote(
             case PromotionAction.WITHDRAW:
                 await step.agree(replace(step.handover, stage=HandoverStage.OPEN, request=None))
             case PromotionAction.CANCEL:
+                had_tail = step.record.tail_commit > 0
                 await cancel_promotion(step, workers)
+                if had_tail and promotion.find_wanted_promotion(spec, step.record) is not None:
+                    # The blockers don't include the topics that have to be filled again now.
+                    return PromotionDecision(PromotionAction.WAIT, "the failover was cancelled for the switchover")
             case PromotionAction.FIX_LAST_COMMIT if approved is not None:
                 await fix_last_commit(step, workers, approved)
                 # The progress was judged for an earlier commit, or without the tail.
-                if step.record.last_commit != step.seen_commit or step.assess(newest).lacks_tail:
+                if step.record.last_commit != step.seen_commit or step.assess(newest).without_tail:
                     return PromotionDecision(PromotionAction.WAIT, "the failover is copying the last archived records")
             case PromotionAction.TAKE_OVER if approved is not None:
                 await take_over(step, approved.request, newest, applied)

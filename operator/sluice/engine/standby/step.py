@@ -32,7 +32,7 @@ from sluice.plan.standby.progress import StandbyProgress, assess_progress
 from sluice.plan.standby.promotion import find_wanted_promotion, list_given_up
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.report import ObservedStandby
-from sluice.plan.standby.tail import lacks_tail
+from sluice.plan.standby.tail import list_topics_without_tail
 from sluice.plan.standby.topics import list_wanted_topics
 
 
@@ -143,7 +143,7 @@ class StandbyPass:
         """Compare the workers' positions with the topics of this restore point."""
         given_up = list_given_up(self.record)
         progress = assess_progress(self.record, self.list_wanted(at), self.positions, given_up)
-        return replace(progress, lacks_tail=lacks_tail(self.record, self.positions, at, given_up))
+        return replace(progress, without_tail=list_topics_without_tail(self.record, self.positions, at, given_up))
 
     def observe(self, newest: NumberedPoint, progress: StandbyProgress, complete_until: str | None) -> ObservedStandby:
         """Collect the values that the status reports."""

@@ -34,6 +34,7 @@ def build_handover_status(handover: Handover, detail: str = "", compacted: Seque
         stranded_partitions=len(ranges) if loss else None,
         stranded=[StrandedRange(**each._asdict()) for each in ranges[:fitting]] or None,
         compacted=sorted({each.topic for each in ranges[:fitting]}.intersection(compacted)) or None,
+        state_topics=sorted({each.topic for each in ranges[:fitting]}.intersection(handover.state_topics)) or None,
     )
 
 
@@ -42,7 +43,7 @@ def _describe_stage(handover: Handover, detail: str) -> list[str]:
         return [f"this cluster is the primary of {format_count(len(handover.standbys), 'standby')}", detail]
     if handover.stage is HandoverStage.PROMOTED:
         replaced = f"{request.cluster} has replaced this cluster as the primary, in a {request.mode.lower()}"
-        return [replaced, detail, *(_describe_loss(handover.loss, handover.incomplete) if handover.loss else ())]
+        return [replaced, detail, *(_describe_loss(handover.loss, handover) if handover.loss else ())]
     state = {
         HandoverStage.REQUESTED: f"the switchover to {request.cluster} can't start yet",
         HandoverStage.CLOSING: f"this cluster is closing for the switchover to {request.cluster}",
@@ -51,12 +52,12 @@ def _describe_stage(handover: Handover, detail: str) -> list[str]:
     return [state, detail, f"to cancel the switchover, annotate the Archive with {CANCEL_SWITCHOVER}={request.id}"]
 
 
-def _describe_loss(loss: LossReport, incomplete: Sequence[str]) -> list[str]:
-    sentences = [_describe_stranded(loss)] if loss.stranded else []
-    if incomplete:
+def _describe_loss(loss: LossReport, handover: Handover) -> list[str]:
+    sentences = [_describe_stranded(loss, handover.state_topics)] if loss.stranded else []
+    if incomplete := handover.incomplete:
         sentences.append(
-            f"the new primary's copy of {name_items('topic', incomplete)} is incomplete at earlier offsets, which the"
-            " warnings in its status.restore describe. Those records remain readable here"
+            f"the new primary's copy of {name_items('topic', incomplete)} is incomplete at earlier offsets or"
+            " inconsistent, which the warnings in its status.restore describe. Those records remain readable here"
         )
     if not loss.is_compared:
         sentences.append(
@@ -67,10 +68,22 @@ def _describe_loss(loss: LossReport, incomplete: Sequence[str]) -> list[str]:
     return sentences or ["the new primary has all of this cluster's records"]
 
 
-def _describe_stranded(loss: LossReport) -> str:
+def _describe_stranded(loss: LossReport, state_topics: Sequence[str]) -> str:
     offsets, topics = sum(each.end - each.start for each in loss.stranded), {each.topic for each in loss.stranded}
-    return (
+    message = (
         f"the promotion didn't copy {format_count(offsets, 'offset')} of {name_items('topic', sorted(topics))}, which"
-        " the Archive's status.handover.stranded lists. Unless you have already done so, copy these records before"
-        " retention deletes them, and stop this cluster's consumers, because they can still read them"
+        " the Archive's status.handover.stranded lists"
+    )
+    state = sorted(topics.intersection(state_topics))
+    if state:
+        message += (
+            f". Don't copy the records of {name_items('topic', state)}, because they contain applications' state that"
+            " wouldn't match the consumer groups' offsets"
+        )
+    if len(state) == len(topics):
+        return f"{message}. Stop this cluster's consumers, because they can still read these records"
+    which = "the other" if state else "these"
+    return (
+        f"{message}. Unless you have already done so, copy {which} records before retention deletes them, and stop this"
+        " cluster's consumers, because they can still read them"
     )

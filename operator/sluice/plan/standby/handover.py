@@ -135,6 +135,7 @@ class Handover:
         copied: in `PROMOTED`, the offsets up to which the standby has the records, once its workers have stopped.
         copied_commit: the last archive commit that all of these partitions have applied.
         incomplete: the topics in which the standby may also be missing records below these offsets.
+        state_topics: after a failover, the topics whose stranded records wouldn't match the groups' offsets.
         loss: the previous primary's response to ``copied``.
         denied: the Deny ACLs that the primary's operator may have created. It lists each before it creates it, and
             until it has deleted it, so that it never deletes another's ACL and never leaves its own behind.
@@ -154,6 +155,7 @@ class Handover:
     incomplete: tuple[str, ...] = ()
     loss: LossReport | None = None
     denied: tuple[AclBinding, ...] = ()
+    state_topics: tuple[str, ...] = ()
 
     @property
     def was_closed_by_acls(self) -> bool:

@@ -5,17 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final
 
-from sluice.api.topic import CLEANUP_POLICY
 from sluice.plan.archive.application_topics import list_state_topics
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.writer_full_copy_decisions import is_restorable
+from sluice.plan.restore.inherited_defaults import KEEP_ALL
 from sluice.plan.streams_applications import has_internal_name
 from sluice.plan.text import name_items
-
-_KEEP_EVERYTHING: Final = {CLEANUP_POLICY: "delete", "retention.ms": "-1", "retention.bytes": "-1"}
-"""Only a restore point has a topic's settings."""
 
 
 @dataclass(frozen=True)
@@ -27,12 +23,14 @@ class LateTopics:
         partitions: by name, the number of partitions of those of its topics that have grown since.
         unfinished: those of the ``topics`` that may be older than the restore point, whose copy wasn't finished.
         left_out: the topics whose archived records can't be copied.
+        with_state: those of ``left_out`` that contain state.
     """
 
     topics: Sequence[TopicAtPoint] = ()
     partitions: Mapping[str, int] = field(default_factory=dict)
     unfinished: Sequence[str] = ()
     left_out: Sequence[str] = ()
+    with_state: Sequence[str] = ()
 
     def add_to(self, wanted: Mapping[str, TopicAtPoint]) -> dict[str, TopicAtPoint]:
         """The ``wanted`` topics of the restore point with the additions, which were empty at that point."""
@@ -103,8 +101,10 @@ def find_late_topics(
             continue
         taken.add(name)
         empty = [0] * counts[topic_id]
-        topics.append(TopicAtPoint(topic_id, name, replicas, _KEEP_EVERYTHING, empty, empty))
+        # Only a restore point has a topic's settings.
+        topics.append(TopicAtPoint(topic_id, name, replicas, KEEP_ALL, empty, empty))
     topics.sort(key=lambda topic: topic.name)
     has_unnamed = point.others > len(point.other_names)
     unfinished = [topic.name for topic in topics if has_unnamed or topic.name in point.other_names]
-    return LateTopics(topics, partitions, unfinished, sorted(left_out))
+    left_out_state = [name for name in left_out if name in with_state or has_internal_name(name)]
+    return LateTopics(topics, partitions, unfinished, sorted(left_out), sorted(left_out_state))

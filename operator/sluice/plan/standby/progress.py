@@ -26,7 +26,7 @@ class StandbyProgress:
         holes: ranges with offsets that the primary has, but that the workers couldn't get from the archive.
         gaps: the same for offsets that the primary has deleted too.
         mixed: the topics to which a client of the standby has written.
-        lacks_tail: a failover has yet to append the tail of its restore point.
+        without_tail: the topics to which a failover has yet to append the tail of its restore point.
     """
 
     commit: int | None
@@ -36,11 +36,11 @@ class StandbyProgress:
     holes: Sequence[ArchiveHole]
     gaps: Sequence[ArchiveHole]
     mixed: Sequence[str]
-    lacks_tail: bool = False
+    without_tail: Sequence[str] = ()
 
     def has_reached(self, commit: int) -> bool:
         """Whether every partition that can follow has applied this commit."""
-        return not self.filling and not self.lacks_tail and (self.commit is None or self.commit >= commit)
+        return not self.filling and not self.without_tail and (self.commit is None or self.commit >= commit)
 
     def list_outdated(self) -> list[str]:
         """A message for each reason for which topics are outdated."""

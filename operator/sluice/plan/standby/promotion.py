@@ -196,7 +196,12 @@ def decide_promotion(
         action, message = _decide_takeover("failover", progress, commit, reasons)
         if action is PromotionAction.TAKE_OVER and not approved.last_commit:
             return PromotionDecision(PromotionAction.FIX_LAST_COMMIT)
-        return PromotionDecision(action, f"{message}. {_HOW_TO_HURRY}" if progress.filling else message)
+        if progress.without_tail:
+            waiting = name_items("topic", progress.without_tail)
+            message += f". The records behind open transactions haven't reached {waiting} yet"
+        if progress.filling or progress.without_tail:
+            message += f". {_HOW_TO_HURRY}"
+        return PromotionDecision(action, message)
     if not is_approved and (approved is not None or is_own_request(handover, record)):
         return PromotionDecision(PromotionAction.CANCEL)
     if wanted is None:

@@ -26,9 +26,14 @@ def list_rewritten_partitions(commit: ArchiveCommit) -> set[PartitionId]:
     return with_gaps | {chunk.place for chunk in commit.chunks if chunk.base}
 
 
+def list_newer_state(record: StandbyRecord, positions: Positions, point: RestorePoint) -> list[str]:
+    """The topics with state that the standby had copied before it knew that they must end at a restore point."""
+    return _list_topics(record, positions, point, lambda _, copied, end: copied > end)
+
+
 def warn_of_newer_state(record: StandbyRecord, positions: Positions, point: RestorePoint) -> list[str]:
-    """A warning about state that the standby had copied before it knew that the topic must end at a restore point."""
-    names = _list_topics(record, positions, point, lambda _, copied, end: copied > end)
+    """The warning about the topics of `list_newer_state`."""
+    names = list_newer_state(record, positions, point)
     if not names:
         return []
     message = (

@@ -111,7 +111,10 @@ def report_standby_end(
             " repeat the records that they processed after that time"
         )
         if incomplete:
-            message += f". In {name_items('topic', incomplete)}, earlier records may be missing too"
+            message += (
+                f". In {name_items('topic', incomplete)}, earlier records may be missing too, or the records may not"
+                " match the groups' offsets"
+            )
     else:
         message = (
             "the standby was abandoned, so this cluster is now an independent copy that may be missing records. It"

@@ -28,14 +28,18 @@ def include_failover_tail(record: StandbyRecord, at: NumberedPoint) -> NumberedP
     return at._replace(point=include_tail(at.point)) if at.commit == record.tail_commit else at
 
 
-def lacks_tail(record: StandbyRecord, positions: Positions, at: NumberedPoint, given_up: Collection[str]) -> bool:
-    """Whether a partition that can follow has yet to get its part of the failover's tail."""
+def list_topics_without_tail(
+    record: StandbyRecord, positions: Positions, at: NumberedPoint, given_up: Collection[str]
+) -> list[str]:
+    """The topics in which a partition that can follow has yet to get its part of the failover's tail."""
     if at.commit != record.tail_commit:
-        return False
-    return any(
-        positions[place].offset < end and not positions[place].note.outdated and place.topic not in given_up
+        return []
+    names = {
+        place.topic
         for place, _, _, end in _list_partitions(record, positions, at.point)
-    )
+        if positions[place].offset < end and not positions[place].note.outdated
+    }
+    return sorted(names.difference(given_up))
 
 
 def mark_appended_topics(record: StandbyRecord, positions: Positions, point: RestorePoint) -> StandbyRecord:

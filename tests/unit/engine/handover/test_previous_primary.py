@@ -97,6 +97,18 @@ async def test_it_closes_before_the_standby_reports_what_it_has(world):
 
 
 @story
+async def test_stranded_state_of_applications_is_listed_with_a_warning_not_to_copy_it(world):
+    async with followed_primary(world):
+        await promote(world)
+    await change_handover(world, state_topics=("orders", "without-stranded-records"))
+    world.kafka.produce("orders", 1, b"stranded")
+    assert [each.topic for each in await read_stranded(world)] == ["orders"]
+    assert world.status(ARCHIVE)["handover"]["stateTopics"] == ["orders"]
+    assert "Don't copy the records of topic orders" in read_message(world)
+    assert "before retention deletes them" not in read_message(world)
+
+
+@story
 async def test_a_returning_primary_reports_its_stranded_records_and_replays_copy_them(world):
     kafka = world.kafka
     kafka.create_topic("complete", 1)

@@ -47,10 +47,11 @@ def find_topic_id(kafka, name):
     return topic_id if isinstance(topic_id, str) else print_id(topic_id)
 
 
-async def archive_primary(world):
+async def archive_primary(world, connect_offsets=()):
     await pass_time(world, 1)
     names = {find_topic_id(world.primary, name): name for name in world.primary.topics if not name.startswith("__")}
-    return await take_point(world.bucket().open, PRIMARY, world.primary.cluster_id, names, world.folder)
+    ids = frozenset(find_topic_id(world.primary, name) for name in connect_offsets)
+    return await take_point(world.bucket().open, PRIMARY, world.primary.cluster_id, names, world.folder, ids)
 
 
 async def follow(world):

@@ -6,9 +6,11 @@ from unittest.mock import patch
 
 import pytest
 
+from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.worker.archiver import tail_copy
 from tests.unit.engine.restore.restores import (
     advance,
+    lose_everything,
     make_workers,
     pass_time,
     read_restore,
@@ -17,7 +19,9 @@ from tests.unit.engine.restore.restores import (
     run_workers,
     story,
 )
+from tests.unit.engine.restore.test_workers import make_archive
 from tests.unit.engine.standby.standbys import (
+    FOLLOW,
     archive_primary,
     change_restore_from,
     check_copy,
@@ -25,6 +29,7 @@ from tests.unit.engine.standby.standbys import (
     create_standby,
     follow,
     promote,
+    read_handover,
     read_standby,
     start_standby,
 )
@@ -97,6 +102,56 @@ async def test_state_ends_at_the_last_restore_point_and_other_topics_have_all_ar
     assert finish_counting(world.kafka) == len(read_values(world.kafka, "clicks")) == 5
     assert f"topic {CHANGELOG}." in find_warning(world, "the archive has later records")
     assert "incomplete" not in result["standby"]
+    assert (await read_handover(world)).state_topics == (CHANGELOG,)
+
+
+@story
+async def test_the_offsets_of_kafka_connect_end_at_the_last_restore_point(world):
+    world.kafka.create_topic("progress", 1, {"cleanup.policy": "compact"})
+    world.kafka.produce("progress", 0, (b"source", b"row 1"))
+    primary = await start_standby(world)
+    await archive_primary(world, connect_offsets=["progress"])
+    await advance(world, 1)
+    primary.produce("progress", 0, (b"source", b"row 3"))
+    await archive_without_point(world)
+    await fail_over(world)
+    assert read_values(world.kafka, "progress") == ["row 1"]
+    assert "topic progress." in find_warning(world, "the archive has later records")
+
+
+@story
+async def test_a_busy_changelog_is_not_filled_with_the_history_that_the_primary_has_compacted(world):
+    archive = await make_archive(world)
+    compact = {"cleanup.policy": "compact"}
+    clicks = archive.add_topic("clicks")
+    changelog = archive.add_topic(CHANGELOG, config=compact)
+    archive.append(clicks, 0, [(None, b"click")])
+
+    def count_up_to(end):
+        for total in range(len(archive.log[PartitionId(changelog, 0)]), end):
+            archive.append(changelog, 0, [(b"total", b"%d" % total)])
+
+    def make_point(end):
+        topics = [
+            TopicAtPoint(clicks, "clicks", 1, {}, [0], [1], [100]),
+            TopicAtPoint(changelog, CHANGELOG, 1, compact, [0], [end], [500]),
+        ]
+        return RestorePoint(archive.now_ms, topics, {"counter": {PartitionId(clicks, 0): 1}})
+
+    for end in range(10, 410, 10):
+        count_up_to(end)
+        await archive.commit()
+    await archive.commit(point=make_point(400))
+    count_up_to(405)
+    await archive.commit()
+    count_up_to(415)
+    await archive.commit(point=make_point(410))
+    await archive.catalog.summarize()
+    await lose_everything(world, FOLLOW)
+    await advance(world, 4)
+    filled = read_values(world.kafka, CHANGELOG)
+    assert filled[-1] == "409"
+    assert len(filled) < 100
 
 
 @story
@@ -227,8 +282,9 @@ async def test_a_failover_reports_state_that_was_copied_before_its_application_w
     count_click(primary)
     await archive_without_point(world)
     await run_workers(world)
-    await fail_over(world)
+    result = await fail_over(world)
     assert find_warning(world, "newer than the consumer groups' offsets").startswith(f"topic {CHANGELOG} contains")
+    assert result["standby"]["incomplete"] == [CHANGELOG]
 
 
 @story
@@ -280,6 +336,25 @@ async def test_a_failover_lists_the_archived_topics_that_it_cannot_copy_as_incom
     result = await fail_over(world)
     assert result["standby"]["incomplete"] == ["clicks", "other-totals-changelog"]
     assert "other-totals-changelog" not in world.kafka.topics
+    assert (await read_handover(world)).state_topics == (CHANGELOG, "other-totals-changelog")
+
+
+@story
+async def test_a_failover_copies_what_the_archive_has_of_an_unfinished_topic(world):
+    archive = await make_archive(world)
+    clicks = archive.add_topic("clicks")
+    large = archive.add_topic("large")
+    archive.append(clicks, 0, [(None, b"click")])
+    archive.append(large, 0, [(None, b"before the point")])
+    topics = [TopicAtPoint(clicks, "clicks", 1, {}, [0], [1])]
+    await archive.commit(point=RestorePoint(archive.now_ms, topics, {}, others=1, other_names=["large"]))
+    archive.append(large, 0, [(None, b"after the point")])
+    await archive.commit()
+    await lose_everything(world, FOLLOW)
+    await advance(world, 3)
+    result = await fail_over(world)
+    assert read_values(world.kafka, "large") == ["before the point", "after the point"]
+    assert result["standby"]["incomplete"] == ["large"]
 
 
 def create_repartition(kafka):

@@ -25,7 +25,7 @@ from tests.unit.engine.standby.test_application_state import (
     read_values,
     start_counting_standby,
 )
-from tests.unit.engine.world import KilledError
+from tests.unit.engine.world import CLUSTER, KilledError
 
 
 async def count_behind_a_transaction(world):
@@ -103,6 +103,34 @@ async def test_a_cancelled_failover_fills_the_topics_again_that_have_passed_the_
     await follow(world)
 
     check_copy(world)
+
+
+@story
+async def test_a_switchover_that_replaces_the_failover_does_not_close_the_primary_for_topics_with_a_tail(world):
+    await count_behind_a_transaction(world)
+    promote(world, "Failover")
+    await advance(world, 2)
+
+    promote(world)
+    await world.reconcile(CLUSTER)
+
+    assert (await read_handover(world)).request is None
+
+
+@story
+async def test_a_failover_whose_workers_cannot_run_says_how_to_finish_without_the_tail(world):
+    primary, _ = await count_behind_a_transaction(world)
+    primary.commit("billing", {("orders", 1): 4})
+    await follow(world)
+    promote(world, "Failover")
+    message = (await advance(world, 2, workers=False))["message"]
+    assert CHANGELOG in message
+    assert '"topics/<name>"' in message
+
+    change_restore_from(world, allowMissing=[f"topics/{CHANGELOG}", "topics/orders"])
+
+    assert (await advance(world, workers=False))["standby"]["incomplete"] == [CHANGELOG, "orders"]
+    assert read_unconsumed(world.kafka, "billing")["orders", 1] == []
 
 
 @story
