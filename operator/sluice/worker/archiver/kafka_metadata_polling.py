@@ -94,9 +94,6 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
         acls: list[AclBinding] = []
         in_kafka: dict[str, TopicDescription] = {}
         topics, harmless = await self._find_topics(given.names, survey)
-        # Brokers' defaults may differ, and must not alternate in the points. All brokers have just listed their groups.
-        node = (await self.broker_ids())[0] if with_point and not survey.problems.get(RESTORE_POINTS) else None
-        configs = await self.each_topic_config(dict.fromkeys(topics), node=node)
         places = {TopicPartition(t.name, p.id): p for t in topics.values() for p in t.partitions}
         rounds = order_ends(topics.values(), given.connect_offsets)
         starts = await self.each_earliest_offset(list(places), topics)
@@ -107,9 +104,14 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
                 groups = await self._read_groups(assignment.group)
         ends.add(await self.each_offset(dict.fromkeys(rounds.streams_state, LATEST), topics=topics))
         ends.add(await self.each_offset(dict.fromkeys(rounds.others, LATEST), topics=topics))
+        node = None
         if with_point and RESTORE_POINTS not in survey.problems:
             with _noting_failure(survey):
                 in_kafka = await self.describe_topics()
+                # Brokers' defaults may differ, and must not alternate in the points. Only now is it safe to require
+                # one particular broker, because all of them have just listed their groups.
+                node = (await self.broker_ids())[0]
+        configs = await self.each_topic_config(dict.fromkeys(topics), node=node)
         brokers = await self.locate_brokers(assignment)
         for place, described in places.items():
             own, config = PartitionId(topics[place.topic].id, place.partition), configs.found.get(place.topic)

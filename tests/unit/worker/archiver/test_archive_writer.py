@@ -28,6 +28,7 @@ from sluice.worker.errors import UnreachableError
 from tests.simulation.bucket import MemoryBucket
 from tests.simulation.clock import VirtualLoop, use_virtual_clock
 from tests.simulation.kafka import Acl, Kafka, Network, NewRecord
+from tests.simulation.kafka.network import _Manager, _Session
 from tests.simulation.kafka.topics import print_id
 from tests.support.archive_writer import ARCHIVE_ID, INDEX_KEYS, WrittenArchive, begin_timeline, write_topics
 
@@ -541,6 +542,28 @@ async def test_it_goes_on_when_a_broker_stops_and_with_renewed_credentials(bench
     await bench.await_point()
     await bench.check()
     assert (principals, bench.archive.head.stuck, bench.archive.gaps) == ({"User:second"}, {}, [])
+
+
+@pytest.mark.parametrize("which", range(3))
+@story
+async def test_a_listed_broker_that_cannot_be_reached_stops_only_restore_points(bench, monkeypatch, which):
+    kafka = bench.kafka
+    kafka.create_topic("spread", 3)
+    bench.assign("spread")
+    bench.start()
+    await bench.await_point()
+    cut_off = sorted(kafka.brokers)[which]
+    reaches = _Session.reaches
+    monkeypatch.setattr(_Session, "reaches", lambda session, node: node != cut_off and reaches(session, node))
+    other = next(node for node in kafka.brokers if node != cut_off)
+    monkeypatch.setattr(_Manager, "least_loaded_node", lambda _: other)
+    number = next(n for n, partition in enumerate(kafka.topics["spread"].partitions) if partition.leader != cut_off)
+
+    await bench.until(lambda: RESTORE_POINTS in bench.archive.head.stuck)
+    kafka.produce("spread", number, "still archived")
+
+    await bench.until(lambda: bench.archive.head.find_offset(bench.place("spread", number)) == 1)
+    await bench.check("spread", number)
 
 
 @story
