@@ -21,6 +21,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import groupby
 from operator import attrgetter
 from typing import Final
@@ -236,13 +237,15 @@ class WriterSession:
     async def _copy_tails(self) -> None:
         while True:
             pending = await self._without_tail.get()
-            if pending is self._progress.pending and (held := self._describe_held(pending)) is not None:
-                pending.tail = await self._tails.copy(held, self._assignment.commit_seconds * _TAIL_INTERVALS)
+            seconds = self._assignment.commit_seconds * _TAIL_INTERVALS
+            pending.tail = await self._tails.copy(partial(self._describe_held, pending), seconds)
             pending.has_tried_tail = True
             self._commit_if_complete()
 
     def _describe_held(self, pending: PendingPoint) -> dict[PartitionId, HeldPartition] | None:
-        """The partitions that need a tail, or None if one of them has no encryption key."""
+        """The partitions that need a tail, or None if the point was dropped or one of them has no encryption key."""
+        if pending is not self._progress.pending:
+            return None
         keys = self._progress.topics.keys
         key_ids = choose_keys(keys, format_key_day(self._chain.clock.read_ms()))
         held = {}
@@ -252,8 +255,11 @@ class WriterSession:
             if place.topic_id not in key_ids or place not in self._progress.partitions:
                 return None
             key_id = key_ids[place.topic_id]
-            name = self._progress.partitions[place].name
-            held[place] = HeldPartition(name, start, pending.partitions[place], key_id, keys[key_id])
+            followed = self._progress.partitions[place]
+            at_point = pending.partitions[place]
+            if followed.seen is not None:
+                at_point = at_point._replace(leader=followed.seen.leader)
+            held[place] = HeldPartition(followed.name, start, at_point, key_id, keys[key_id])
         return held
 
     async def _fetch_from(self, address: Address) -> None:

@@ -46,7 +46,10 @@ class _NoTailError(Exception):
 
 
 class HeldPartition(NamedTuple):
-    """A partition that is archived up to ``start``, with its state at the restore point and its encryption key."""
+    """A partition that is archived up to ``start``, with its state at the restore point and its encryption key.
+
+    The leader in ``at_point`` is the present one.
+    """
 
     name: TopicPartition
     start: int
@@ -64,10 +67,14 @@ class _PartitionTail:
     chunks: list[Chunk] = field(default_factory=list)
 
     def can_continue(self, held: HeldPartition) -> bool:
-        """Whether it is valid for a later point. A new leader may have other records, and an old key is destroyed."""
+        """Whether it is still valid. A new leader may have other records, and an old key is destroyed."""
         before = self.held
-        is_same = (before.key_id, before.at_point.epoch) == (held.key_id, held.at_point.epoch)
-        return is_same and before.start <= held.start < self.outcomes.scanned
+        return (
+            before.key_id == held.key_id
+            and before.at_point.epoch == held.at_point.epoch
+            and before.at_point.leader == held.at_point.leader
+            and before.start <= held.start < self.outcomes.scanned
+        )
 
     def continue_with(self, held: HeldPartition) -> None:
         """Drop what the ordinary copy has archived since the last point."""
@@ -105,7 +112,8 @@ class _PartitionTail:
 
     def cut(self, offset: int) -> None:
         """End the chunks at this offset, because a transaction that they left out from there on has committed."""
-        self.chunks = [chunk._replace(end=min(chunk.end, offset)) for chunk in self.chunks if chunk.first < offset]
+        before = (chunk for chunk in self.chunks if max(chunk.first, self.held.start) < offset)
+        self.chunks = [chunk._replace(end=min(chunk.end, offset)) for chunk in before]
 
 
 class TailCopy:
@@ -124,12 +132,19 @@ class TailCopy:
         self._disconnect()
         await self._packs.close()
 
-    async def copy(self, held: Mapping[PartitionId, HeldPartition], seconds: float) -> list[Chunk] | None:
-        """Return the chunks of the tail, or None if it isn't complete in time. The next call continues the work."""
+    async def copy(
+        self, describe_held: Callable[[], Mapping[PartitionId, HeldPartition] | None], seconds: float
+    ) -> list[Chunk] | None:
+        """Return the chunks of the tail, or None if it isn't complete in time. The next call continues the work.
+
+        Each attempt calls ``describe_held``, because leaders change. If that returns None, so does this method.
+        """
         self._deadline = time.monotonic() + seconds
-        self._tails = {place: self._continue(place, partition) for place, partition in held.items()}
         cause: Exception
         while True:
+            if (held := describe_held()) is None:
+                return None
+            self._tails = {place: self._continue(place, partition) for place, partition in held.items()}
             try:
                 await self._settle_transactions()
                 await self._copy_committed()

@@ -22,7 +22,7 @@ class TransactionOutcomes:
     """The state of the transactions in the offsets below ``scanned``.
 
     Attributes:
-        open: the first offset of each open transaction, by producer id.
+        open: the first offset of each open transaction that the archive doesn't have, by producer id.
         uncopied: the lowest offset from which there may be committed records that the caller hasn't copied.
         committed_end: no committed record is known from this offset on.
     """
@@ -66,6 +66,7 @@ class TransactionOutcomes:
     def forget_before(self, start: int) -> None:
         """Forget the offsets that the archive has now."""
         self.note_copied(start)
+        self.open = {producer: max(first, start) for producer, first in self.open.items()}
         self._aborted = [ended for ended in self._aborted if ended.marker >= start]
 
     def list_uncommitted(self, offset: int) -> list[AbortedTransaction]:

@@ -162,3 +162,42 @@ async def test_each_point_has_exactly_the_committed_records_among_random_transac
             restored += [record[2] for record in records]
         assert {value for value, at in committed_ms.items() if at < point.time_ms} <= set(restored)
         assert all(committed_ms[value] <= commit.time_ms + 1 for value in restored)
+
+
+@story
+async def test_a_tail_does_not_copy_a_committed_transaction_that_the_archive_has_by_now(bench):
+    kafka = bench.kafka
+    await start(bench)
+    first = begin(kafka, "first")
+    for _ in range(3):
+        kafka.produce("orders", 0, "of the first", transaction=first)
+    begin(kafka, "second")
+    kafka.produce("orders", 0, "behind both")
+    await bench.await_point()
+
+    kafka.commit(first)
+    point = await bench.await_point()
+
+    assert await read_tail(bench, point) == [b"behind both"]
+    assert sum(chunk.records for chunk in point.tail.chunks) == 1
+
+
+@story
+async def test_a_tail_is_copied_from_the_new_leader_if_a_broker_stops_after_the_survey(bench):
+    kafka = bench.kafka
+    await start(bench)
+    begin(kafka, "long")
+    kafka.produce("orders", 0, "behind")
+    leader = kafka.topics["orders"].partitions[0].leader
+
+    def stop_leader_soon(call):
+        if call.api == "DescribeAcls":
+            kafka.before_request = lambda _: None
+            asyncio.get_running_loop().call_later(3, kafka.stop_broker, leader)
+
+    kafka.before_request = stop_leader_soon
+    await bench.until(lambda: any(point.held_back for point in bench.archive.points))
+
+    point = next(point for point in bench.archive.points if point.held_back)
+    assert point.tail is not None
+    assert await read_tail(bench, point) == [b"behind"]
