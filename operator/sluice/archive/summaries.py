@@ -177,7 +177,8 @@ class CommitSummary:
         previous: the hash that its first commit names. ``digest`` is the hash of its last.
         latest_ms: the latest time of a commit.
         point_ms: the earliest time of a restore point, if it has one.
-        tails: the ids of the topics with records in the tail of a restore point.
+        tails: the ids of the topics with records in the tail of a restore point. Release 0.4.0 leaves them out, also
+            after a rollback, which doesn't make its summaries damaged.
         runs: in a summary that was just read, the runs of all partitions. They are quicker to decode and search.
         cut_places: likewise, the partitions with an unclean election. Their runs lack the chunks that it has cut off.
     """
@@ -191,7 +192,7 @@ class CommitSummary:
     partitions: dict[PartitionId, PartitionSummary] = field(default_factory=dict)
     runs: Sequence[tuple[PartitionId, ChunkRun]] = field(default=(), compare=False)
     cut_places: Sequence[PartitionId] = field(default=(), compare=False)
-    tails: frozenset[str] = frozenset()
+    tails: frozenset[str] = field(default=frozenset(), compare=False)
 
     def add(self, later: CommitSummary) -> None:
         """Extend it by the commits that follow. Raises `DamagedArchiveError` if their hashes don't."""

@@ -8,11 +8,15 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from dataclasses import replace
+from typing import Final
 
+from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.summaries import cover_commits
 from sluice.plan.archive.commits import Chunk, RestorePoint
 from sluice.plan.archive.tails import include_tail
+
+_MOST_EARLIER_POINTS: Final = 6
 
 
 async def include_readable_tail(repository: ArchiveRepository, point: RestorePoint) -> RestorePoint:
@@ -22,6 +26,23 @@ async def include_readable_tail(repository: ArchiveRepository, point: RestorePoi
     if keys and (keys & replaced or await repository.keyrings.find_present(keys) != keys):
         return replace(point, tail=None)
     return include_tail(point)
+
+
+async def find_unaffected_point(repository: ArchiveRepository, point: RestorePoint) -> RestorePoint | None:
+    """The newest of the few points before this one whose groups don't go back, if it has the same topics."""
+    topic_ids = {topic.topic_id for topic in point.topics}
+    for _ in range(_MOST_EARLIER_POINTS):
+        second_ms = point.time_ms - point.time_ms % 1000  # users choose a point by its second
+        try:
+            commit = await repository.catalog.find_point(second_ms - 1)
+        except DamagedArchiveError:  # that point is no alternative, and a restore of this one may not need it
+            return None
+        if commit is None or commit.point is None or not topic_ids <= {topic.topic_id for topic in commit.point.topics}:
+            return None
+        point = await include_readable_tail(repository, commit.point)
+        if not point.held_back:
+            return point
+    return None
 
 
 async def list_tail_chunks(repository: ArchiveRepository, topic_id: str) -> AsyncGenerator[tuple[int, Chunk]]:

@@ -10,7 +10,8 @@ from typing import Any
 from sluice.api.objects import Archive, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
-from sluice.archive.tails import include_readable_tail
+from sluice.archive.repository import ArchiveRepository
+from sluice.archive.tails import find_unaffected_point, include_readable_tail
 from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.disks import check_room
 from sluice.engine.restore.restore_point_coverage import find_entry_for_holes, read_coverage
@@ -23,6 +24,7 @@ from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.approval import REQUESTED_BY, decide_approval
 from sluice.plan.archive.commits import ArchiveCommit
+from sluice.plan.archive.open_transaction_delays import refer_to_unaffected_point
 from sluice.plan.archive.writer_full_copy_decisions import find_compacted_topics, is_restorable
 from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
@@ -108,6 +110,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom, plan_hash: str =
         warnings=[
             *repository.describe_losses(),
             *plan.warnings,
+            *await _suggest_earlier_point(repository, spec, chosen),
             *_warn_of_archive(current, archive, catalog.head, coverage),
         ],
     )
@@ -174,6 +177,13 @@ async def _find_points(
             f" {format_ms(newest.point.time_ms)}"
         )
     return NumberedPoint(chosen.number, chosen.point, find_compacted_topics(chosen)), latest
+
+
+async def _suggest_earlier_point(repository: ArchiveRepository, spec: RestoreFrom, chosen: NumberedPoint) -> list[str]:
+    if spec.follow or not chosen.point.held_back:
+        return []
+    earlier = await find_unaffected_point(repository, chosen.point)
+    return [] if earlier is None else [refer_to_unaffected_point(earlier.time_ms)]
 
 
 def _warn_of_archive(

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from sluice.api.archive import HeldBackPartitions
+from sluice.plan.archive.application_topics import list_applications
 from sluice.plan.archive.commits import PartitionId, RestorePoint
 from sluice.plan.archive.writer_full_copy_decisions import LONGEST_TRANSACTION_MS
 from sluice.plan.text import name_items
@@ -35,14 +36,38 @@ def summarize_held_back(point: RestorePoint) -> HeldBackPartitions | None:
 
 
 def warn_of_held_back(point: RestorePoint) -> list[str]:
-    """A restore's warning about them."""
+    """The warnings of a restore or a failover about them."""
     if not (names := name_partitions(point, point.held_back)):
         return []
-    return [
+    since = format_ms(point.complete_ms)
+    warnings = [
         (
             f"{name_items('partition', names, 'end')} before an open transaction, and may be missing records from"
-            f" {format_ms(point.complete_ms)} onward. All consumer groups are restored to their committed offsets of"
+            f" {since} onward. All consumer groups are restored to their committed offsets of"
             " that time, so that no group skips a record whose output was lost. Consumers will process the records"
             " since that time again, so an application with state may count them twice"
         )
     ]
+    if topics := sorted(topic.name for topic in point.topics if topic.topic_id in point.connect_offsets):
+        warnings.append(
+            f"the offsets of Kafka Connect in {name_items('topic', topics)} aren't reset to {since}. A source"
+            f" connector that writes to {name_items('partition', names)} can therefore skip the records that are"
+            " missing there. Before you resume such a connector, reset its offsets to that time"
+        )
+    if ids := [application.id for application in list_applications(point) if application.repartitions]:
+        warnings.append(
+            f"the Kafka Streams {name_items('application', ids)} may have deleted repartition records that were unread"
+            f" at {since}. These records aren't processed again, so their output may be missing from"
+            f" {name_items('partition', names)}"
+        )
+    return warnings
+
+
+def refer_to_unaffected_point(earlier_ms: int) -> str:
+    """The warning of a restore that takes groups back, although a slightly earlier restore point wouldn't."""
+    earlier = format_ms(earlier_ms)
+    return (
+        f"the restore point from {earlier} has the groups' offsets of its own time, but no later records. If your"
+        " applications must not process records twice, restore into a new cluster with"
+        f' spec.restoreFrom.time: "{earlier}"'
+    )

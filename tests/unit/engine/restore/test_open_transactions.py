@@ -1,15 +1,23 @@
 """Restores of points that were taken while a transaction was open."""
 
+import json
+from dataclasses import replace
+from unittest.mock import patch
+
 import pytest
 
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.reencryption import remove_erased_records, replace_leaked_keys
+from sluice.archive.summaries import decode_summary, encode_summary, summarize_commit
 from sluice.archive.verify import verify_archive
-from sluice.plan.archive.commits import PartitionId
+from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
+from sluice.plan.archive.open_transaction_delays import warn_of_held_back
+from sluice.worker.archiver.tail_copy import TailCopy
 from tests.support.independent_reader import IndependentReader
 from tests.unit.archive.test_format import ROOT_KEY
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
+    RESTORE,
     advance,
     archive_kafka,
     lose_everything,
@@ -147,3 +155,51 @@ async def test_a_damaged_tail_is_found_by_a_verification_and_stops_the_restore_u
     status = await advance(world)
 
     assert (status["phase"], status["missing"]) == ("Running", [chunk.pack.name])
+
+
+@story
+async def test_a_restore_without_a_tail_refers_to_a_recent_point_that_has_one(world):
+    await archive_kafka(world)
+    begin(world.kafka, "flink")
+    world.kafka.produce("orders", 1, b"behind")
+    with_tail = await archive_kafka(world)
+    with patch.object(TailCopy, "copy", return_value=None):
+        await archive_kafka(world)
+        newest = await archive_kafka(world)
+    await lose_everything(world)
+
+    assert (await advance(world))["phase"] == "Completed"
+    assert any(f'spec.restoreFrom.time: "{with_tail}"' in warning for warning in read_restore(world)["warnings"])
+
+    await lose_everything(world, RESTORE | {"time": with_tail, "allowOlderThan": newest})
+    assert (await advance(world))["phase"] == "Completed"
+    assert read_values(world.kafka) == [b"c 0", b"c 1", b"behind"]
+    assert list_held_back_warnings(world) == []
+
+
+def test_the_warning_about_a_missing_tail_includes_the_progress_that_cannot_go_back():
+    names = ("rows", "offsets", "shop-by-user-repartition")
+    topics = [TopicAtPoint(name, name, 1, {}, [0], [5]) for name in names]
+    plain = RestorePoint(9000, topics, {}, held_back={PartitionId("rows", 0): 1000})
+    groups = {"shop": {PartitionId(names[2], 0): 0}}
+
+    assert len(warn_of_held_back(plain)) == 1
+    _, connect = warn_of_held_back(replace(plain, connect_offsets=frozenset({"offsets"})))
+    assert "offsets of Kafka Connect in topic offsets aren't reset" in connect
+    _, streams = warn_of_held_back(replace(plain, groups=groups))
+    assert "application shop may have deleted repartition records" in streams
+
+
+@story
+async def test_a_summary_of_an_earlier_release_matches_commits_with_tails(world):
+    await archive_kafka(world)
+    begin(world.kafka, "flink")
+    world.kafka.produce("orders", 1, b"behind")
+    await archive_kafka(world)
+    summary = summarize_commit(await (await open_bucket(world)).catalog.find_point())
+    document = json.loads(json.dumps(encode_summary(summary)))
+    assert decode_summary(document).tails == {find_topic_id(world.kafka, "orders")}
+
+    del document["tails"]
+
+    assert decode_summary(document) == summary, "a verification would report the summary as damaged"
