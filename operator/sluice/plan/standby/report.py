@@ -10,7 +10,8 @@ from sluice.api.objects import Cluster
 from sluice.api.restore import RestoreFrom, RestorePhase
 from sluice.api.standby import MOST_LISTED, PromotionMode, StandbyState
 from sluice.plan.restore.application_steps import list_application_steps
-from sluice.plan.restore.frozen_plan import NumberedPoint
+from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
+from sluice.plan.restore.frozen_plan import WORKERS_GROUPS, NumberedPoint
 from sluice.plan.restore.progress import Positions
 from sluice.plan.restore.status_messages import RestoreReport
 from sluice.plan.standby import promotion
@@ -83,6 +84,7 @@ def report_standby(
             *seen.warnings,
             *progress.list_warnings(),
             *standby_status.warn_of_other_topics(seen.newest.point),
+            *warn_of_dropped_metadata(seen.newest.point, WORKERS_GROUPS),
             *warn_of_open_standby(seen.cluster),
             *(primary.warnings if primary else ()),
         ],

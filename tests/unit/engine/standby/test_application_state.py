@@ -155,6 +155,21 @@ async def test_a_busy_changelog_is_not_filled_with_the_history_that_the_primary_
 
 
 @story
+async def test_a_standby_warns_before_the_promotion_if_the_primary_archives_no_metadata(world):
+    archive = await make_archive(world)
+    clicks = archive.add_topic("clicks")
+    compact = {"cleanup.policy": "compact"}
+    topics = [
+        TopicAtPoint(clicks, "clicks", 1, {}, [0], [0]),
+        TopicAtPoint(archive.add_topic(CHANGELOG, config=compact), CHANGELOG, 1, compact, [0], [0]),
+    ]
+    await archive.commit(point=RestorePoint(archive.now_ms, topics, {"counter": {PartitionId(clicks, 0): 0}}))
+    await lose_everything(world, FOLLOW)
+    await advance(world, 3)
+    assert "application counter" in find_warning(world, "without their metadata")
+
+
+@story
 async def test_a_failover_of_a_standby_that_has_caught_up_needs_no_workers(world):
     primary = await start_counting_standby(world)
     count_click(primary)
