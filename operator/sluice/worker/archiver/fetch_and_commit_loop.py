@@ -235,11 +235,21 @@ class WriterSession:
             self._commit_due.set()
 
     async def _copy_tails(self) -> None:
+        """Drop the first point whose tail fails, and commit the following ones without a tail.
+
+        A disaster often begins with such a failure, and then prevents further points. The previous point gives exact
+        results, so it has to remain the newest.
+        """
+        has_failed = False
         while True:
             pending = await self._without_tail.get()
             seconds = self._assignment.commit_seconds * _TAIL_INTERVALS
             pending.tail = await self._tails.copy(partial(self._describe_held, pending), seconds)
             pending.has_tried_tail = True
+            if pending is self._progress.pending:
+                if pending.tail is None and not has_failed:
+                    self._progress.pending = None
+                has_failed = pending.tail is None
             self._commit_if_complete()
 
     def _describe_held(self, pending: PendingPoint) -> dict[PartitionId, HeldPartition] | None:

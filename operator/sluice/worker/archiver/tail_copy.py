@@ -158,7 +158,7 @@ class TailCopy:
                     cause = error
                     break
             await asyncio.sleep(_PAUSE_SECONDS)
-        log.warning("a restore from the next restore point would move consumer groups back: %s", cause)
+        log.warning("the records behind open transactions can't be added to the restore point: %s", cause)
         return None
 
     def _continue(self, place: PartitionId, held: HeldPartition) -> _PartitionTail:

@@ -201,3 +201,18 @@ async def test_a_tail_is_copied_from_the_new_leader_if_a_broker_stops_after_the_
     point = next(point for point in bench.archive.points if point.held_back)
     assert point.tail is not None
     assert await read_tail(bench, point) == [b"behind"]
+
+
+@story
+async def test_the_newest_point_keeps_its_tail_if_a_partition_is_lost_while_the_next_tail_is_copied(bench):
+    kafka = bench.kafka
+    await start(bench)
+    begin(kafka, "long")
+    kafka.produce("orders", 0, "behind")
+    exact = await bench.await_point()
+    await asyncio.sleep(exact.time_ms / 1000 + 12 - time.time())  # the next survey is over, and its point waits
+
+    kafka.offline.add(("orders", 0))
+    await asyncio.sleep(60)
+
+    assert (await bench.archive.refresh()).points[-1] == exact
