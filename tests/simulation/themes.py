@@ -3,6 +3,7 @@
 from tests.simulation.subjects import archives
 from tests.simulation.subjects.access import ACCESS
 from tests.simulation.subjects.ages import AGES, DAYS
+from tests.simulation.subjects.applications import APPLICATIONS
 from tests.simulation.subjects.cluster import ExternalCluster
 from tests.simulation.subjects.consumed_records import ConsumedRecords
 from tests.simulation.subjects.consumers import Consumers
@@ -97,6 +98,7 @@ THEMES = {
     "production": PRODUCTION,
     "small": SMALL,
     "standby": STANDBY,
+    "applications": APPLICATIONS,
 }
 LENGTHS = {
     "access": 3,
@@ -116,6 +118,7 @@ LENGTHS = {
     "production": 8,
     "small": 3,
     "standby": 14,
+    "applications": 8,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 _SHARES = {
@@ -127,12 +130,14 @@ _SHARES = {
     "production": 0,
     "small": 0,
     "standby": 4,
+    "applications": 8,
     "reverts": 6,
 }
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 
 The theme ``production`` has a benchmark and seeds of its own, and ``small`` has only a few different histories. The
-theme ``standby`` is slow too, but its two operators can meet in the most ways.
+theme ``standby`` is slow too, but its two operators can meet in the most ways. The theme ``applications`` gets many
+turns because a history has only one or two restore points that it puts to the test.
 """
 TURNS = tuple(theme for theme in THEMES for _ in range(_SHARES.get(theme, 3)))
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors up to 7."""

@@ -182,11 +182,14 @@ class Sites(Subject):
 
     name = "sites"
     standby = None
+    first_kinds = _KINDS
+    broker_counts = (1, 1, 3)
 
     def prepare(self):
         simulation = self.simulation
         self._chance = random.Random(f"sites {simulation.seed}")  # noqa: S311 - it has to be repeatable
-        self._kinds = itertools.chain(_KINDS[simulation.seed % len(_KINDS)], itertools.repeat("external"))
+        first_kinds = self.first_kinds[simulation.seed % len(self.first_kinds)]
+        self._kinds = itertools.chain(first_kinds, itertools.repeat("external"))
         self._labels = (f"{side}-{number}" for number in itertools.count(1) for side in ("east", "west"))
         self._bucket, self._by_label, self._breaches = MemoryBucket(versioned=False), {}, []
         self.history = KafkaHistory()
@@ -276,7 +279,8 @@ class Sites(Subject):
 
     def _add_site(self, region):
         bucket = replace(self._bucket, before=self._receive)
-        site = self._by_label[region.label] = Site(region, next(self._kinds), bucket, self._chance.choice((1, 1, 3)))
+        brokers = self._chance.choice(self.broker_counts)
+        site = self._by_label[region.label] = Site(region, next(self._kinds), bucket, brokers)
         self.history.follow(site.kafka)
         site.kafka.after_change = partial(self._note_change, site, site.kafka.after_change)
         bucket.after_write = partial(self._note_write, site)

@@ -1,0 +1,65 @@
+"""Sluice reports the records that it has missed, and only those. Records that an application has purged are no loss."""
+
+import re
+
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.applications.sites import LOGS, REPARTITION, TOPICS
+from tests.simulation.subjects.archives.storage import ARCHIVE
+
+_FALSE = "no gap is reported where nothing is missing"
+_REAL = "a real gap is reported"
+_LOSS = re.compile(r"never reached|didn't have all records|missing the offsets|\bgaps?\b")
+
+
+class Gaps(Subject):
+    """``real`` has the names of the topics that have lost records which nobody had read."""
+
+    name = "gaps"
+
+    def prepare(self):
+        self._sites = self.simulation.sites
+        self.real = set()
+        self._missed_by = None
+
+    @action(0.7, when=lambda gaps, topic: not gaps.real, topic=(LOGS, REPARTITION))
+    def lose_record(self, topic):
+        """Someone deletes a record before the archive writer fetches it, while the applications are stopped."""
+        simulation = self.simulation
+        workload = simulation.workload
+        simulation.outages.mend(then=0)
+        workload.stop()
+        workload.catch_up()
+        simulation.wait(12)
+        self.real.add(topic)
+        standby = self._sites.standby
+        if topic == LOGS and standby and standby.status.get("state") == "Following":
+            self._missed_by = standby
+        workload.write(topic, 0)
+        workload.kafka.delete_records(topic, 0, -1)
+        self._sites.expect(_REAL, lambda: topic in self._read_report())
+        workload.start()
+
+    def check(self):
+        if report := self._read_report():
+            self._require_real(report)
+
+    def check_result(self, site):
+        """Check the warnings of a restore or a promotion."""
+        reports = [warning for warning in site.restore.get("warnings", ()) if _LOSS.search(warning)]
+        for report in reports:
+            self._require_real(report)
+        if site is self._missed_by and not any(LOGS in report for report in reports):
+            self.simulation.violate(_REAL, site.restore)
+
+    def check_request(self, site):
+        """Check a restore or a promotion that asks for a confirmation."""
+        if not self.real:
+            self.simulation.violate(_FALSE, site.restore)
+
+    def _read_report(self):
+        condition = self._sites.primary.region.get_condition(ARCHIVE, "WithoutGaps")
+        return condition["message"] if condition.get("status") == "False" else ""
+
+    def _require_real(self, report):
+        if not self.real or any(name in report for name in TOPICS.keys() - self.real):
+            self.simulation.violate(_FALSE, report)

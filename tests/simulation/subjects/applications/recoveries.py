@@ -1,0 +1,135 @@
+"""Restores, failovers and switchovers under load. After each, the applications continue in the new cluster."""
+
+from collections import Counter
+
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.applications.clients import store_row
+from tests.simulation.subjects.applications.comparison import RecoveryComparison
+from tests.simulation.subjects.applications.results import find_skipped_rows, find_wrong_counts
+from tests.simulation.subjects.applications.sites import BILLING_OBJECT, LOGS
+from tests.simulation.subjects.archives.storage import ARCHIVE
+from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.standby.sites import APP
+
+_WAYS = ("restore", "failover", "switchover", "failover from a living primary", "restore", "failover")
+_DELAYS = (0, 4, 13, 25, "purge")
+"""Seconds of further work before the recovery, or the restore point that follows the next purge."""
+_ARCHIVED_SECONDS = 25
+"""The archive writer has committed a record within this time, even while restore points are stalled."""
+
+
+class ApplicationRecoveries(Subject):
+    """A history has up to one drawn recovery, and ends with another.
+
+    Attributes:
+        repeats: how often the moments of restore points allow each click or window to be processed again.
+    """
+
+    name = "recoveries"
+    _has_recovered = False
+
+    def prepare(self):
+        self._sites = self.simulation.sites
+        self._workload = self.simulation.workload
+        self.repeats = Counter()
+
+    @action(4, always=True, when=lambda recoveries: recoveries._sites.standby is None)
+    def add_standby(self):
+        sites = self._sites
+        sites.add_standby()
+        sites.expect("a cluster with follow becomes a standby", lambda: sites.standby.status)
+
+    @action(1, when=lambda recoveries, **_: not recoveries._has_recovered, way=_WAYS, delay=_DELAYS)
+    def recover(self, way, delay=0):
+        """Without a standby, a failover goes to one that is created only then."""
+        self._has_recovered = True
+        self._recover(way, delay)
+        self._workload.start()
+
+    def heal(self):
+        seed = self.simulation.seed
+        self._recover(_WAYS[seed % len(_WAYS)], _DELAYS[seed % len(_DELAYS)])
+
+    def _recover(self, way, delay):
+        simulation = self.simulation
+        sites = self._sites
+        archived = self._work_on(delay)
+        point_due = simulation.outages.point_due
+        if way in ("restore", "failover"):
+            sites.primary.stop_everything()
+        if way == "restore":
+            self._restore()
+        else:
+            self._promote("Switchover" if way == "switchover" else "Failover")
+        self._workload.stop()
+        sites.await_ready(sites.standby, CLUSTER, APP, BILLING_OBJECT)
+        simulation.gaps.check_result(sites.standby)
+        comparison = RecoveryComparison(simulation, is_exact=way == "switchover")
+        if comparison.point_time < point_due:
+            details = f"{sites.standby.restore}, but {simulation.write_date(point_due)} was due"
+            simulation.violate("a recovery uses a recent restore point", details)
+        self._report(comparison.find_differences())
+        if way != "restore":
+            self._report(comparison.find_uncopied(archived))
+        self._continue_applications(comparison)
+
+    def _work_on(self, delay):
+        """Let the clients work. Returns the offsets below which all records must have been archived by then."""
+        simulation = self.simulation
+        counter = self._workload.counter
+        if delay == "purge":
+            before = counter.purged_at
+            self._sites.wait_until(lambda: counter.purged_at > before, 40)
+            simulation.wait(7)
+            return {}
+        stable_ends = {log.place: log.stable_end for log in self._sites.primary.list_partitions()}
+        simulation.wait(delay)
+        if delay < _ARCHIVED_SECONDS or simulation.outages.is_recent():
+            return {}
+        return {place: end for place, end in stable_ends.items() if place[0] != LOGS}
+
+    def _restore(self):
+        if self._sites.standby:
+            self._sites.remove_standby()
+        self._sites.add_standby(follow=False)
+        self._sites.expect("a restore ends", self._confirm_until_completed)
+
+    def _promote(self, mode):
+        sites = self._sites
+        if mode == "Switchover":
+            self.simulation.outages.mend(then=0)
+        self.add_standby(then=0)
+        request = {"mode": mode, "standbyId": sites.standby.status["id"], "reason": "a test"}
+        assert sites.standby.region.edit(CLUSTER, {"restoreFrom": {"promote": request}}), self.simulation.notices[-1]
+        sites.expect("a promotion ends", self._confirm_until_completed)
+
+    def _confirm_until_completed(self):
+        new = self._sites.standby
+        if missing := new.restore.get("missing"):
+            self.simulation.gaps.check_request(new)
+            new.region.edit(CLUSTER, {"restoreFrom": {"allowMissing": missing}})
+        return new.restore.get("phase") == "Completed"
+
+    def _continue_applications(self, comparison):
+        simulation = self.simulation
+        sites = self._sites
+        workload = self._workload
+        result = sites.standby.restore
+        for work in workload.transactions:
+            if work.is_committed and work.ended >= comparison.repeats_from:
+                self.repeats.update(work.handled)
+        sites.turn_around()
+        simulation.outages.move_to_primary()
+        sites.expect("Users get their ACLs in the new cluster", lambda: workload.may("Write"))
+        if comparison.has_gone_back:  # as the warning tells the user
+            store_row(workload, 0)
+        workload.move_to_primary()
+        workload.catch_up()
+        self._report(find_wrong_counts(workload.kafka, sites.history, self.repeats), result)
+        self._report(find_skipped_rows(workload.kafka, sites.history), result)
+        sites.await_ready(sites.primary, ARCHIVE)
+        simulation.outages.note_first_point()
+
+    def _report(self, breaches, result=None):
+        for check, details in breaches:
+            self.simulation.violate(check, f"{details}\n# {result or self._sites.standby.restore}")
