@@ -12,7 +12,15 @@ from tests.simulation.subject import Subject, action
 from tests.simulation.themes import COMMON, THEMES
 from tests.support.docs import ROOT
 
-_HISTORIES = {"topics": 4, "retention": 6, "users": 4, "archives disasters": 2, "production": 4, "standby": 1}
+_HISTORIES = {
+    "topics": 4,
+    "retention": 6,
+    "users": 4,
+    "archives disasters": 2,
+    "production": 4,
+    "standby": 1,
+    "applications": 6,
+}
 _OTHER_THEMES = [theme for theme in THEMES if theme not in " ".join(_HISTORIES).split()]
 """They cost more, and get one history each. They share a process, whose start costs more than a history."""
 

@@ -27,13 +27,15 @@ _SURVEY_SECONDS = 1
 class OfferedPoint(NamedTuple):
     """A point. By (topic, partition), it has the first offset and the end, and the group's offset.
 
-    ``time`` is the one that it states. If that lay in the future, it is the true time of its commit.
+    ``time`` is the one that it states. If that lay in the future, it is the true time of its commit. A restore
+    gives the group the ``restored_offsets``, which are those of the point's tail if it has one.
     """
 
     commit: int
     time: float
     spans: dict
     group_offsets: dict
+    restored_offsets: dict
     is_misdated: bool
 
 
@@ -43,6 +45,10 @@ class PartitionCopy(NamedTuple):
     records: list
     holes: list
     is_exact: bool = True
+
+
+def _name_offsets(point, names):
+    return {(names[of], number): at for (of, number), at in point.groups.get(GROUP, {}).items()}
 
 
 class OfferedPoints(Subject):
@@ -128,9 +134,10 @@ class OfferedPoints(Subject):
             for number, span in enumerate(zip(topic.starts, topic.ends, strict=True))
         }
         names = {topic.topic_id: topic.name for topic in commit.point.topics}
-        offsets = {(names[of], number): at for (of, number), at in commit.point.groups.get(GROUP, {}).items()}
+        offsets = _name_offsets(commit.point, names)
+        restored = _name_offsets(commit.point.tail or commit.point, names)
         created = simulation.archive.created[f"commits/{commit.number:020}"]
-        point = OfferedPoint(commit.number, min(time, created), spans, offsets, is_misdated=time > created)
+        point = OfferedPoint(commit.number, min(time, created), spans, offsets, restored, is_misdated=time > created)
         if point.is_misdated:
             if not simulation.clocks.may_be_misdated(created):
                 simulation.violate("only a wrong clock dates a point in the future", self._describe(point))
@@ -149,6 +156,8 @@ class OfferedPoints(Subject):
                     details = f"{self._describe(point)}, has {place} from {start} to {end}: {one}"
                     simulation.violate("a restore point has the offsets that Kafka had at its time", details)
             self._check_group(point, place, commit.point.complete_ms / 1000)
+            if commit.point.tail is not None:
+                self._check_group(point._replace(group_offsets=restored), place, time)
         return point
 
     def _check_group(self, point, place, complete):

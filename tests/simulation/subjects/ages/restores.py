@@ -257,7 +257,7 @@ class AgedRestores(Subject):
             self.simulation.violate("a restore ends each key as Kafka did, or warns", f"{place} {wrong}")
 
     def _check_group(self, kafka, point, place, copied, kept):
-        if (before := point.group_offsets.get(place)) is None:
+        if (before := point.restored_offsets.get(place)) is None:
             return
         after = kafka.groups[GROUP].offsets.get(place) if GROUP in kafka.groups else None
         unread = [one.record.headers for one in copied if one.record.offset >= before]

@@ -6,7 +6,7 @@ from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.applications.clients import store_row
 from tests.simulation.subjects.applications.comparison import RecoveryComparison
 from tests.simulation.subjects.applications.results import find_skipped_rows, find_wrong_counts
-from tests.simulation.subjects.applications.sites import BILLING_OBJECT, LOGS
+from tests.simulation.subjects.applications.sites import BILLING_OBJECT
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.standby.sites import APP
@@ -82,11 +82,10 @@ class ApplicationRecoveries(Subject):
             self._sites.wait_until(lambda: counter.purged_at > before, 40)
             simulation.wait(7)
             return {}
-        stable_ends = {log.place: log.stable_end for log in self._sites.primary.list_partitions()}
+        logs = self._sites.primary.list_partitions()
+        stable_ends = {log.place: log.stable_end for log in logs if log.leader is not None}
         simulation.wait(delay)
-        if delay < _ARCHIVED_SECONDS or simulation.outages.is_recent():
-            return {}
-        return {place: end for place, end in stable_ends.items() if place[0] != LOGS}
+        return stable_ends if delay >= _ARCHIVED_SECONDS and not simulation.outages.is_recent() else {}
 
     def _restore(self):
         if self._sites.standby:

@@ -2,7 +2,7 @@
 
 It sends each click through a repartition topic, and adds it to a window in its changelog. It writes one result for
 each click, and a final result for each window that has closed. Only the metadata of its committed offsets records
-which windows these are.
+which windows have closed.
 """
 
 import base64
@@ -61,8 +61,8 @@ class WindowCounter:
         while True:
             polled = self._poll(kafka) if self._workload.may("Write") else {}
             self.is_idle = not polled
-            if polled:
-                yield from self._process(kafka, polled)
+            if chosen := self._choose_records(polled):
+                yield from self._process(kafka, chosen)
             self._purge(kafka)
             yield
 
@@ -74,6 +74,15 @@ class WindowCounter:
             if unread := [record for record in records if record.offset >= offset]:
                 polled[log.place] = unread
         return polled
+
+    def _choose_records(self, polled):
+        """Leave some records waiting in the repartition topic, as they do under load."""
+        chosen = {}
+        for place, records in polled.items():
+            is_leaving_one = place[0] == REPARTITION and self._workload.chance.random() < 0.8
+            if taken := records[:-1] if is_leaving_one else records:
+                chosen[place] = taken
+        return chosen
 
     def _process(self, kafka, polled):
         work = self._workload.begin_transaction(f"{COUNTER}-1", timeout_seconds=60)

@@ -6,7 +6,15 @@ import math
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.applications.sites import CLICKS, CUSTOMERS, LOGS, PRICES, RESULTS, ROWS
 
-_FAULTS = ("leader", "leader", "writer", "slow markers", "slow markers", "coordinators")
+_FAULTS = (
+    "leader of logs",
+    "leader of rows",
+    "leader of rows",
+    "writer",
+    "slow markers",
+    "slow markers",
+    "coordinators",
+)
 _OLDEST_POINT_SECONDS = 45
 """A restore point comes every ten seconds, but it may wait for transactions, and a purge may spoil it."""
 
@@ -65,8 +73,11 @@ class Troubles(Subject):
         self._faults.add(fault)
         self._calm_since = math.inf
         match fault:
-            case "leader":
+            case "leader of logs":
                 primary.kafka.offline.add((LOGS, 0))
+            case "leader of rows":  # before the archive writer has fetched the last ones
+                self._workload.send_rows()
+                primary.kafka.offline.add((ROWS, 0))
             case "writer":
                 self._has_stopped_writer = True
                 primary.stop_pods()

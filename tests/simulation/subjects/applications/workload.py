@@ -123,9 +123,13 @@ class Workload(Subject):
             self._timer.cancel()
         self._timer = None
 
+    def send_rows(self):
+        """Let the source send a row to each partition, and store its progress."""
+        self._advance(self._source, 4)
+
     def catch_up(self):
         """Let the counter process all clicks, which include new ones, and let the source send a few rows."""
-        self._advance(self._source, 3)
+        self.send_rows()
         for partition in (0, 0, 1, 1):  # with consecutive numbers, they reach both partitions of the state
             self.write(CLICKS, partition)
         for _ in range(1000):

@@ -2,7 +2,9 @@
 
 import math
 from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 
 from sluice.archive.errors import ArchiveError
 from sluice.archive.repository import ArchiveRepository
@@ -27,26 +29,54 @@ def find_span(commit):
     return commit.point.time_ms / 1000 - _ROUNDING, commit.time_ms / 1000 + _ROUNDING
 
 
+def append_tail(commit):
+    """The commit with its point as the manual says that a restore gets it, with the records and groups of its tail."""
+    point = commit.point
+    if point.tail is None:
+        return commit
+    topics = []
+    for topic in point.topics:
+        ends = list(topic.ends)
+        for chunk in point.tail.chunks:
+            if chunk.place.topic_id == topic.topic_id:
+                ends[chunk.place.partition] = max(ends[chunk.place.partition], chunk.end)
+        topics.append(replace(topic, ends=ends))
+    return replace(commit, point=replace(point, topics=topics, groups=point.tail.groups, held_back={}))
+
+
 def _fold_keys(written):
     latest = {one.record.key: one.record.value for one in written}
     return {key: value for key, value in latest.items() if value is not None}
 
 
+def _is_unread(commit, lowest_offset, written):
+    """Whether Kafka still had an update at a restore point, and a group had yet to read it."""
+    is_update = written.record.value is not None
+    return is_update and written.record.offset >= lowest_offset and written.removed > find_span(commit)[1]
+
+
 def _list_cleanable(commit, place, at_point, config):
-    """The manual: superseded records outside the lag, and old tombstones that no group which has begun still needs."""
+    """The manual: superseded records outside the lag, and old tombstones, unless a group still needs them."""
     lag, point_ms = int(config.get("min.compaction.lag.ms", 0)), commit.point.time_ms
     old = [
         one for one in at_point if one.record.key is not None and (not lag or one.record.timestamp <= point_ms - lag)
     ]
     last = {one.record.key: one for one in old}
     expired = (point_ms - lag - int(config.get("delete.retention.ms", 86_400_000))) / 1000
-    read = min((of[place] for of in commit.point.groups.values() if of.get(place)), default=math.inf)
+    offsets = [of[place] for of in commit.point.groups.values() if place in of]
+    read = min(filter(None, offsets), default=math.inf)
+    is_unread = partial(_is_unread, commit, min(offsets, default=math.inf))
     return [
         one
         for one in old
-        if last[one.record.key] is not one
+        if (last[one.record.key] is not one and not is_unread(one))
         or (one.record.value is None and one.record.appended < expired and one.record.offset < read)
     ]
+
+
+def _list_decided(history, partition, time):
+    """The records that were committed at a time, also behind open transactions."""
+    return [one for one in history.written.get(partition, ()) if one.decided <= time and not one.batch.aborted]
 
 
 def _took_archived_offset(written, one):
@@ -97,6 +127,8 @@ class ArchiveContents(Subject):
         at_point = self.list_at_point(commit, topic, partition)
         if strays := [one for one in copied if one not in at_point]:
             self.simulation.violate(promise, f"{place} hadn't {strays[0]}")
+        tail_start = self._find_tail_start(commit, topic, partition)
+        at_point = [one for one in at_point if one.record.offset < tail_start or one.decided <= first or one in copied]
         cleanable = _list_cleanable(commit, (topic.topic_id, partition), at_point, compacted_by) if compacted_by else ()
         for one in at_point:
             was_kept = one.removed > last or (one.cause != "compaction" and one.archived <= last)
@@ -112,12 +144,19 @@ class ArchiveContents(Subject):
     def list_at_point(self, commit, topic, partition):
         """The records that a partition may have had at a restore point."""
         (first, last), start, end = find_span(commit), topic.starts[partition], topic.ends[partition]
-        committed = self._history.topics[topic.topic_id].list_committed(partition)
+        history = self._history.topics[topic.topic_id]
+        tail_start = self._find_tail_start(commit, topic, partition)
+        committed = [one for one in history.list_committed(partition) if one.record.offset < tail_start]
+        committed += [one for one in _list_decided(history, partition, last) if one.record.offset >= tail_start]
         return [
             one
             for one in committed
             if start <= one.record.offset < end and one.record.appended <= last and one.lost >= first
         ]
+
+    def _find_tail_start(self, commit, topic, partition):
+        stored = next(one for one in self.points[commit.number].point.topics if one.topic_id == topic.topic_id)
+        return stored.ends[partition]
 
     def _read(self, inspection, *, cold):
         if cold:
@@ -172,6 +211,8 @@ class ArchiveContents(Subject):
             self.points[commit.number] = self.newest = commit
             for topic in commit.point.topics:
                 self._check_point(commit, topic)
+            if commit.point.tail is not None:
+                await self._check_tail(commit)
 
     def _take_gap(self, gap, time):
         history = self._history.topics[gap.place.topic_id]
@@ -219,8 +260,33 @@ class ArchiveContents(Subject):
                 if one.archived == math.inf and not (one.is_in_gap or is_excused):
                     violate("the archive has each committed record, or tells a gap", f"{place}: {one}")
 
+    async def _check_tail(self, commit):
+        """With its tail, a point has all that was committed before its time, and the groups' offsets of that time."""
+        point = append_tail(commit).point
+        first, last = find_span(commit)
+        copied = set()
+        for chunk in point.tail.chunks:
+            history = self._history.topics[chunk.place.topic_id]
+            committed = _list_decided(history, chunk.place.partition, last)
+            known = {(one.record.offset, read_content(one.record)): one for one in committed}
+            for record in parse_batches(await self._repository.read_stored(chunk)):
+                if chunk.first <= record.offset < chunk.end:
+                    if (one := known.get((record.offset, read_content(record)))) is None:
+                        self.simulation.violate("the archive has only committed records", f"a tail has {record}")
+                    one.keys.add(chunk.key)
+                    copied.add(one)
+        for topic in point.topics:
+            history = self._history.topics[topic.topic_id]
+            for partition in range(len(topic.ends)):
+                start = self._find_tail_start(commit, topic, partition)
+                for one in _list_decided(history, partition, first):
+                    if one.record.offset >= start and one.lost > last and one not in copied:
+                        details = f"{topic.name}-{partition} at commit {commit.number} lacks {one}"
+                        self.simulation.violate("a tail has the committed records behind open transactions", details)
+            self._check_offsets(replace(commit, point=point), topic)
+
     def _check_offsets(self, commit, topic):
-        """With held-back partitions, groups are as they were before the first record that the point lacks there."""
+        """Outside a tail, groups are as they were before the first record that a held-back partition lacks."""
         point, (first, last), violate = commit.point, find_span(commit), self.simulation.violate
         ends = {one.topic_id: one.ends for one in point.topics}
         lacking = [

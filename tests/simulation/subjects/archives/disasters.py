@@ -10,6 +10,7 @@ from sluice.api.objects import Key
 from tests.simulation.kubernetes.values import merge_patch
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.archives.clients import CONNECT_OFFSETS, GROUPS, NAMES
+from tests.simulation.subjects.archives.contents import append_tail
 from tests.simulation.subjects.archives.model import match_copies
 from tests.simulation.subjects.archives.obstacles import OBSTACLES
 from tests.simulation.subjects.archives.storage import ARCHIVE, COPIES
@@ -150,7 +151,7 @@ class Disasters(Subject):
         for key, kafka in list(self.restoring.items()):
             if (status := simulation.get_status(key).get("restore") or {}).get("phase") == "Completed":
                 del self.restoring[key]
-                commit = simulation.contents.points[status["commit"]]
+                commit = self._choose_contents(status)
                 self._check_restore(key, kafka, commit, self._newest if key == CLUSTER else commit, status)
                 if key == CLUSTER:
                     self._note_return(status)
@@ -163,6 +164,15 @@ class Disasters(Subject):
                 simulation.violate("a finished replay counts for its restored target", said)
         if simulation.contents.timelines > self._disasters + 1:
             simulation.violate("a rehearsal only reads", f"the archive has {simulation.contents.timelines} timelines")
+
+    def _choose_contents(self, status):
+        """The restored commit. Only a tail from an earlier day may be unreadable, and the result then warns of it."""
+        commit = self.simulation.contents.points[status["commit"]]
+        tail = commit.point.tail
+        today = self.simulation.write_date(self.simulation.now)[: len("2026-01-31")]
+        is_old = tail is not None and any(chunk.key.day < today for chunk in tail.chunks)
+        has_warned = any("before an open transaction" in warning for warning in status.get("warnings", ()))
+        return commit if is_old and has_warned else append_tail(commit)
 
     def _note_cluster(self, _, body):
         """The Archive may write from the moment in which its cluster is restored."""
@@ -219,12 +229,13 @@ class Disasters(Subject):
             simulation.edit(CLUSTER, {"replayPolicy": None})
         if status["commit"] != self._chosen.number:
             simulation.violate("a restore takes the point that was chosen", f"{self._chosen.number}: {status}")
-        point = self._chosen.point
+        commit = self._choose_contents(status)
+        point = commit.point
         names = [one.key.name for one in simulation.replays.all if one.completed * 1000 < point.time_ms - 1000]
         targets = {name: self._history.find(simulation.kafka, name) for name in names}
         restored = {topic.name: topic for topic in point.topics}
         self._finished = {
-            name: sum(len(simulation.contents.list_at_point(self._chosen, restored[name], n)) for n in target.written)
+            name: sum(len(simulation.contents.list_at_point(commit, restored[name], n)) for n in target.written)
             for name, target in targets.items()
             if name in restored
         }

@@ -61,6 +61,9 @@ class ArchiveLateness(Subject):
             simulation.wait(seconds)
             if not _is_up_to_date(simulation) or simulation.get_condition(ARCHIVE, "Stuck")["status"] != "False":
                 simulation.violate("a long transaction delays only its own partitions", simulation.get_status(ARCHIVE))
+            point = simulation.contents.newest.point
+            if point.held_back and point.tail is None:
+                simulation.violate("no group goes back for a long transaction", point.held_back)
         clients.transaction = former
 
     @action(0.7, when=_is_calm, late_after=("1m", "1m", "10m"))

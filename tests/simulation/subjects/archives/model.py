@@ -19,6 +19,7 @@ class WrittenRecord:
     """A record, and the times at which things happened to it; infinite if they haven't.
 
     Attributes:
+        decided: when its transaction ended, or when it was written without one.
         removed: by Kafka, for the journal's ``cause``.
         lost: in an unclean election.
         archived: when its first copy was committed, and ``copied`` its last. ``keys`` have sealed its copies.
@@ -28,6 +29,7 @@ class WrittenRecord:
 
     record: Record
     batch: Batch
+    decided: float = math.inf
     removed: float = math.inf
     cause: str | None = None
     lost: float = math.inf
@@ -58,6 +60,13 @@ class TopicHistory:
         written = self.written.get(partition, ())
         return [one for one in written if not one.batch.aborted and (one.record.offset < stable or one.lost < math.inf)]
 
+    def list_behind_transaction(self, partition):
+        """The committed records that consumers can't read yet, because an earlier transaction is open."""
+        written = self.written.get(partition, ())
+        stable = self.topic.partitions[partition].stable_end if written else 0
+        behind = [one for one in written if one.record.offset >= stable and one.lost == math.inf]
+        return [one for one in behind if one.decided < math.inf and not one.batch.aborted]
+
     def list_all(self):
         return [one for partition in self.written for one in self.list_committed(partition)]
 
@@ -80,6 +89,7 @@ class KafkaHistory:
     def __init__(self):
         self.topics = {}
         self._newest = {}
+        self._undecided = defaultdict(list)
 
     def follow(self, kafka):
         """Record what happens in a Kafka that has no topics yet."""
@@ -110,7 +120,14 @@ class KafkaHistory:
             case "append":
                 history, partition = self.find(kafka, change.subject[0]), change.subject[1]
                 batch = history.topic.partitions[partition].batches[-1]
-                history.written[partition] += [WrittenRecord(record, batch) for record in change.records]
+                decided = math.inf if batch.transactional else change.time
+                written = [WrittenRecord(record, batch, decided) for record in change.records]
+                history.written[partition] += written
+                if batch.transactional:
+                    self._undecided[kafka, batch.producer_id] += written
+            case "transaction":
+                for one in self._undecided.pop((kafka, kafka.transactions[change.subject].producer_id), ()):
+                    one.decided = change.time
             case "remove":
                 offsets = {record.offset for record in change.records}
                 for one in self.find(kafka, change.subject[0]).written[change.subject[1]]:

@@ -24,13 +24,18 @@ def is_present(written):
 class PartitionComparison:
     """One partition of two `TopicHistory`. ``copies`` has the standby's `WrittenRecord` for each of the primary's."""
 
-    def __init__(self, source, target, index, erased):
+    def __init__(self, source, target, index, erased, *, may_have_tail):
         self._source, self._target, self._index = source, target, index
         self._erased = {key for name, key in erased if name == source.name}
         self.place, self._name = (source.name, index), f"{source.name}-{index}"
         self._originals = source.list_committed(index)
-        by_content = {read_content(one.record): one for one in self._originals}
         written = target.list_committed(index) if target else []
+        if may_have_tail:  # a failover appends the tail of its restore point
+            copied = {read_content(copy.record) for copy in written}
+            self._originals += [
+                one for one in source.list_behind_transaction(index) if read_content(one.record) in copied
+            ]
+        by_content = {read_content(one.record): one for one in self._originals}
         self._pairs = [(by_content.get(read_content(copy.record)), copy) for copy in written]
         self.copies = {original: copy for original, copy in self._pairs if original}
 
@@ -125,9 +130,11 @@ class ClusterComparison:
         self._targets = {self._identify_source(target): target for target in targets}
         self._sources = [history.find(primary.kafka, name) for name in primary.list_topics()]
         self.partitions, self.outdated = [], []
+        may_have_tail = simulation.promotions.may_have_tail()
         for source in dict.fromkeys([*self._sources, *self._targets]):
+            target = self._targets.get(source)
             for index in range(len(source.topic.partitions)):
-                comparison = PartitionComparison(source, self._targets.get(source), index, erased)
+                comparison = PartitionComparison(source, target, index, erased, may_have_tail=may_have_tail)
                 (self.partitions if source in self._sources else self.outdated).append(comparison)
 
     def list_followed_topics(self):

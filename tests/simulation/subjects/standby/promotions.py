@@ -170,6 +170,9 @@ class Promotions(Subject):
     def check_calm(self):
         self._check_previous_primary()
 
+    def may_have_tail(self):
+        return self._mode == "Failover"
+
     # Requests
 
     def _request_switchover(self, twist=None):
