@@ -76,13 +76,11 @@ class WindowCounter:
         return polled
 
     def _choose_records(self, polled):
-        """Leave some records waiting in the repartition topic, as they do under load."""
-        chosen = {}
-        for place, records in polled.items():
-            is_leaving_one = place[0] == REPARTITION and self._workload.chance.random() < 0.8
-            if taken := records[:-1] if is_leaving_one else records:
-                chosen[place] = taken
-        return chosen
+        """Under load, a record is always waiting in the repartition topic's first partition."""
+        chosen = dict(polled)
+        if self._workload.is_running and (REPARTITION, 0) in chosen:
+            chosen[REPARTITION, 0] = chosen[REPARTITION, 0][:-1]
+        return {place: records for place, records in chosen.items() if records}
 
     def _process(self, kafka, polled):
         work = self._workload.begin_transaction(f"{COUNTER}-1", timeout_seconds=60)

@@ -85,6 +85,10 @@ class Workload(Subject):
     def kafka(self):
         return self._sites.primary.kafka
 
+    @property
+    def is_running(self):
+        return self._timer is not None
+
     @action(4, always=True, seconds=(3, 8, 14, 25))
     def wait(self, seconds):
         self.simulation.wait(seconds)
@@ -140,7 +144,7 @@ class Workload(Subject):
 
     def _meet_request(self, hook, call):
         hook(call)
-        if self._timer and call.kafka is self.kafka:
+        if self.is_running and call.kafka is self.kafka:
             if self.chance.random() < _TURN_CHANCES.get(call.api, 0):
                 self._take_turn()
             self.last_request = call.api
