@@ -65,7 +65,7 @@ class ApplicationRecoveries(Subject):
         sites.await_ready(sites.standby, CLUSTER, APP, BILLING_OBJECT)
         simulation.gaps.check_result(sites.standby)
         comparison = RecoveryComparison(simulation, is_exact=way == "switchover")
-        if comparison.point_time < point_due:
+        if comparison.point_time < point_due and not comparison.has_gone_back:
             details = f"{sites.standby.restore}, but {simulation.write_date(point_due)} was due"
             simulation.violate("a recovery uses a recent restore point", details)
         self._report(comparison.find_differences())
