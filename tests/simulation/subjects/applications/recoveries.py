@@ -98,9 +98,13 @@ class ApplicationRecoveries(Subject):
         if mode == "Switchover":
             self.simulation.outages.mend(then=0)
         self.add_standby(then=0)
+        open_ids = self.simulation.outages.list_open_ids()
         request = {"mode": mode, "standbyId": sites.standby.status["id"], "reason": "a test"}
         assert sites.standby.region.edit(CLUSTER, {"restoreFrom": {"promote": request}}), self.simulation.notices[-1]
         sites.expect("a promotion ends", self._confirm_until_completed)
+        warnings = " ".join(sites.standby.restore.get("warnings", ()))
+        if mode == "Switchover" and open_ids and not any(name in warnings for name in open_ids):
+            self.simulation.violate("a switchover reports that it has aborted long transactions", warnings)
 
     def _confirm_until_completed(self):
         new = self._sites.standby

@@ -103,6 +103,10 @@ class Troubles(Subject):
         self._calm_since = math.inf
         self.point_due = 0.0
 
+    def list_open_ids(self):
+        """The ids of the other producers' transactions that have written something."""
+        return [work.transaction.id for work in self._open if work.transaction.partitions]
+
     def note_first_point(self):
         self._calm_since = self.simulation.now
 
