@@ -264,9 +264,12 @@ class ArchiveContents(Subject):
         """With its tail, a point has all that was committed before its time, and the groups' offsets of that time."""
         point = append_tail(commit).point
         first, last = find_span(commit)
+        stored_ends = {topic.topic_id: topic.ends for topic in commit.point.topics}
         copied = set()
         for chunk in point.tail.chunks:
             history = self._history.topics[chunk.place.topic_id]
+            if chunk.end <= stored_ends[chunk.place.topic_id][chunk.place.partition]:
+                self.simulation.violate("a tail begins where its point ends", f"commit {commit.number} has {chunk}")
             committed = _list_decided(history, chunk.place.partition, last)
             known = {(one.record.offset, read_content(one.record)): one for one in committed}
             for record in parse_batches(await self._repository.read_stored(chunk)):
@@ -278,7 +281,7 @@ class ArchiveContents(Subject):
         for topic in point.topics:
             history = self._history.topics[topic.topic_id]
             for partition in range(len(topic.ends)):
-                start = self._find_tail_start(commit, topic, partition)
+                start = stored_ends[topic.topic_id][partition]
                 for one in _list_decided(history, partition, first):
                     if one.record.offset >= start and one.lost > last and one not in copied:
                         details = f"{topic.name}-{partition} at commit {commit.number} lacks {one}"
