@@ -29,6 +29,7 @@ from tests.simulation.subjects.standby.following import read_time
 _READ_TOPICS = {COUNTER: (CLICKS, REPARTITION), PARALLEL: (CLICKS, ROWS), MAILER: (CUSTOMERS,), BILLING: (PAYMENTS,)}
 _POINT_SECONDS = 1
 """The parts of a restore point are read within this time. The status also rounds its time down to a second."""
+_LONGEST_COMMIT_SECONDS = 20
 _EARLIER_POINT_SECONDS = 30
 """Groups that have to go back get their offsets from at most so long before the transaction began."""
 
@@ -78,8 +79,14 @@ class RecoveryComparison:
         self.complete_until = self.point_time
         self.repeats_from = max(self.point_time, self._find_newest_state()) - _POINT_SECONDS
         self.has_gone_back = False
-        if simulation.outages.coordinators_hidden_until >= self.point_time:
-            self._allow_going_back(simulation.workload.transactions)
+        transactions = simulation.workload.transactions
+        is_stuck = any(self._is_stuck(work, simulation.now) for work in transactions)
+        if not is_exact and (is_stuck or simulation.outages.coordinators_hidden_until >= self.point_time):
+            self._allow_going_back(transactions)
+
+    def _is_stuck(self, work, now):
+        """Whether a commit's markers took longer than a restore point can wait for them."""
+        return work.ended >= self.point_time and min(work.ended, now) - work.decided > _LONGEST_COMMIT_SECONDS
 
     def _find_newest_state(self):
         """The reported time alone can't excuse repeated work: state that was written later shows a later moment."""
@@ -95,7 +102,7 @@ class RecoveryComparison:
     def _allow_going_back(self, transactions):
         last = self.repeats_from + 2 * _POINT_SECONDS
         began = [work.began for work in transactions if work.began <= last and work.ended >= self.point_time]
-        if began and any("transaction" in warning for warning in self._new.restore.get("warnings", ())):
+        if began and any("before an open transaction" in warning for warning in self._new.restore.get("warnings", ())):
             self.has_gone_back = True
             self.complete_until = min(began) - _EARLIER_POINT_SECONDS
             self.repeats_from = self.complete_until

@@ -123,7 +123,7 @@ class WindowCounter:
     def _commit(self, kafka, work):
         chance = self._workload.chance
         participants = kafka.begin_commit(work.transaction)
-        work.is_committed = True
+        work.decided = kafka.now()
         chance.shuffle(participants)
         for participant in participants:
             due = kafka.now() + chance.choice(_SLOW_MARKER_SECONDS)

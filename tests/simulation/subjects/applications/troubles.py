@@ -61,7 +61,7 @@ class Troubles(Subject):
             return
         if commits:
             kafka.commit(work.transaction)
-            work.is_committed = True
+            work.decided = self.simulation.now
             work.ended = self.simulation.now
         else:
             kafka.abort(work.transaction)

@@ -33,15 +33,20 @@ class Work:
     """A transaction, or a record without one.
 
     Attributes:
+        decided: when the coordinator decided to commit it.
         ended: when all partitions and groups had learned of the commit.
         handled: the names of the clicks and of the closed windows that it has processed.
     """
 
     began: float
     transaction: Transaction | None = None
-    is_committed: bool = False
+    decided: float = math.inf
     ended: float = math.inf
     handled: list[str] = field(default_factory=list)
+
+    @property
+    def is_committed(self):
+        return self.decided < math.inf
 
 
 @dataclass
@@ -182,7 +187,7 @@ class Workload(Subject):
         self.require("Write")
         now = self.simulation.now
         number = next(self._numbers)
-        work = work or Work(now, is_committed=True, ended=now)
+        work = work or Work(now, decided=now, ended=now)
         self.works[number] = work
         record = NewRecord(key or f"key-{number}", value, (("number", str(number)),), timestamp)
         self.kafka.produce(topic, partition, record, transaction=work.transaction)
