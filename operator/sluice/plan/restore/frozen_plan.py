@@ -12,6 +12,7 @@ from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.restore import RestoreFrom
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
+from sluice.plan.archive.application_topics import list_state_topics
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.open_transaction_delays import warn_of_held_back
 from sluice.plan.archive.writer_full_copy_decisions import is_restorable
@@ -269,7 +270,8 @@ def make_restore_plan(
     ]
     groups, strays = _choose_groups(chosen.point, topics)
     holes = list_holes(at_point, coverage)
-    warnings = _warn_of_coverage(topics, coverage, holes, chosen.point.time_ms)
+    warnings = _warn_of_coverage(topics, coverage, holes)
+    warnings += _warn_of_later_records(topics, coverage, chosen.point)
     warnings += warn_of_held_back(chosen.point)
     warnings += warn_of_dropped_metadata(chosen.point, WORKERS_GROUPS)
     of_clients = [topic for topic in at_point if topic.name not in journal]
@@ -387,7 +389,7 @@ def _name_metadata(point: RestorePoint, topics: Sequence[RestoredTopic]) -> dict
 
 
 def _warn_of_coverage(
-    topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage], holes: Sequence[ArchiveHole], point_ms: int
+    topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage], holes: Sequence[ArchiveHole]
 ) -> list[str]:
     covered = [(topic.name, coverage[topic.source_id]) for topic in topics]
     warnings = []
@@ -406,12 +408,27 @@ def _warn_of_coverage(
         warnings.append(
             f"the archive may have missed tombstones of {name_items('topic', names)}, so deleted keys may reappear"
         )
-    if names := [name for name, of in covered if of.later]:
-        later = format_count(sum(of.later for _, of in covered), "offset")
-        ids = join_some([f"{topic.source_id} for {topic.name}" for topic in topics if topic.name in names])
+    return warnings
+
+
+def _warn_of_later_records(
+    topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage], point: RestorePoint
+) -> list[str]:
+    state = list_state_topics(point)
+    continued = [topic for topic in topics if coverage[topic.source_id].later]
+    warnings = []
+    if replayable := [topic for topic in continued if topic.source_id not in state]:
+        names = [topic.name for topic in replayable]
+        later = format_count(sum(coverage[topic.source_id].later for topic in replayable), "offset")
+        ids = join_some([f"{topic.source_id} for {topic.name}" for topic in replayable])
         warnings.append(
             f"the archive contains {later} of {name_items('topic', names)} after the restore point. These offsets "
-            f"aren't restored. To copy the records with timestamps from {format_ms(point_ms)} onward, replay them "
+            f"aren't restored. To copy the records with timestamps from {format_ms(point.time_ms)} onward, replay them "
             f"from that time, with the topic's old id in source.archive.topicId: {ids}"
+        )
+    if names := [topic.name for topic in continued if topic.source_id in state]:
+        warnings.append(
+            f"the archive has later records of {name_items('topic', names)}. The restore leaves them out, so that the"
+            " applications' state matches the other topics and the consumer groups' offsets. Don't replay these records"
         )
     return warnings
