@@ -17,6 +17,11 @@ spec: {clusterRef: {name: demo}, partitions: 3, replicas: 3, config: {cleanup.po
 ---
 apiVersion: sluice.dev/v1alpha1
 kind: Topic
+metadata: {name: connect-status-2, namespace: kafka}  # remains empty until the workers start in a new cluster
+spec: {clusterRef: {name: demo}, partitions: 3, replicas: 3, config: {cleanup.policy: compact}}
+---
+apiVersion: sluice.dev/v1alpha1
+kind: Topic
 metadata: {name: sales.public.orders, namespace: kafka}  # the source's topic.prefix, the schema and the table
 spec: {clusterRef: {name: demo}, partitions: 3, replicas: 3, config: {cleanup.policy: compact}}
 ---

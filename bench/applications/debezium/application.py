@@ -51,7 +51,7 @@ class Debezium(Application):
         """Copy the table, keep changing it, and advance the slot once with the guide's script."""
         secret = await read_user_secret(region, "connect")
         await asyncio.to_thread(self._start_database)
-        await asyncio.to_thread(self._start_worker, secret)
+        await asyncio.to_thread(self._start_worker, secret, "connect-status")
         await asyncio.to_thread(self._create_connectors)
         await asyncio.to_thread(self._advance_slot, region)
 
@@ -66,8 +66,8 @@ class Debezium(Application):
         await asyncio.to_thread(self._worker.process.kill)
 
     async def resume(self, region: Region, recovery: Recovery) -> None:
-        """Start a worker with the new Secret, and resume the source in case it was recovered as stopped."""
-        await asyncio.to_thread(self._start_worker, await read_user_secret(region, "connect"))
+        """Start a worker with the new Secret and an empty status topic, and resume the source in case it is stopped."""
+        await asyncio.to_thread(self._start_worker, await read_user_secret(region, "connect"), "connect-status-2")
         await asyncio.to_thread(self._worker.put, f"{_SOURCE}/resume")
 
     async def compare(self, region: Region) -> Comparison:
@@ -89,8 +89,8 @@ class Debezium(Application):
         self._changes = Process(command, self.folder / "pgbench.log", self._postgres.make_environment(_TABLE_DATABASE))
         self._running.callback(self._changes.kill)
 
-    def _start_worker(self, secret: dict[str, str]) -> None:
-        self._worker = ConnectWorker(self.folder, secret)
+    def _start_worker(self, secret: dict[str, str], status_topic: str) -> None:
+        self._worker = ConnectWorker(self.folder, secret, status_topic)
         self._running.callback(self._worker.process.kill)
 
     def _create_connectors(self) -> None:

@@ -25,7 +25,6 @@ _SETTINGS: Final = {
     "group.id": "connect-cluster",
     "config.storage.topic": "connect-configs",
     "offset.storage.topic": "connect-offsets",
-    "status.storage.topic": "connect-status",
     "exactly.once.source.support": "enabled",
     "key.converter": "org.apache.kafka.connect.json.JsonConverter",
     "value.converter": "org.apache.kafka.connect.json.JsonConverter",
@@ -38,10 +37,11 @@ _SETTINGS: Final = {
 class ConnectWorker:
     """A worker as in the guide to Kafka Connect, with the files of its User's Secret. It keeps nothing on disk."""
 
-    def __init__(self, folder: Path, secret: Mapping[str, str]) -> None:
+    def __init__(self, folder: Path, secret: Mapping[str, str], status_topic: str) -> None:
         self.url = f"http://127.0.0.1:{free_port()}"
         settings = _SETTINGS | read_guide_settings("consumer.isolation.level")
         settings |= {"listeners": self.url, "plugin.path": str(_link_plugins(folder / "plugins"))}
+        settings["status.storage.topic"] = status_topic
         lines = [f"{name}={value}" for name, value in settings.items()]
         for client in ("", "producer.", "consumer.", "admin."):
             lines += [client + line for line in secret["client.properties"].splitlines()]

@@ -34,7 +34,7 @@ def list_application_steps(point: RestorePoint, *, is_switchover: bool = False) 
     if topics := sorted(topic.name for topic in point.topics if topic.topic_id in point.connect_offsets):
         message = (
             f"Kafka Connect (offsets in {join_some(topics, _MOST_IN_MESSAGE)}): restart the workers with this cluster's"
-            " settings"
+            " settings, and with an empty topic as status.storage.topic, because old statuses can hide a failed task"
         )
         if not is_switchover:
             message += (
