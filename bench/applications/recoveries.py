@@ -132,7 +132,7 @@ async def _list_archive_gaps(region: Region) -> list[str]:
     """The gaps in the bucket. The Archive's ``WithoutGaps`` condition reports them too, but later than a round ends."""
     catalog = (await region.open_archive()).catalog
     await catalog.refresh()
-    gaps = []
+    gaps: list[str] = []
     for topic in await catalog.topics():
         for partition, extent in (await catalog.extents(topic.topic_id)).items():
             gaps += [f"{gap.first} to {gap.end - 1} of {topic.name}-{partition}" for gap in extent.gaps]

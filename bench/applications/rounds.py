@@ -53,7 +53,7 @@ async def run_round(
     """Run these applications side by side, and return the round's entry for the file of results."""
     started = time.monotonic()
     load_seconds = random.uniform(*_LOAD_SECONDS)  # noqa: S311 - the moment of the recovery
-    applications = []
+    applications: list[Application] = []
     for name in names:
         (folder / name).mkdir()
         applications.append(APPLICATIONS[name].make(folder / name))

@@ -20,6 +20,7 @@ TEXT: Final = (ROOT / "bench" / "README.md").read_text(encoding="utf-8")
         "search",
         "archive",
         "standby",
+        "applications",
         "contracts",
         "failover",
         "balance",
