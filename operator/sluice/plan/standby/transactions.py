@@ -81,12 +81,15 @@ def describe_long_transactions(names: Sequence[str] | None, *, can_abort: bool) 
     if not names:
         return "the primary has no open transactions with a timeout of more than a minute"
     others = ", and possibly others" if len(names) >= _MOST_LONG else ""
-    found = f"the primary has open transactions with a timeout of more than a minute: {', '.join(names)}{others}"
+    found = (
+        "the primary has, or has just had, open transactions with a timeout of more than a minute:"
+        f" {', '.join(names)}{others}"
+    )
     if not can_abort:
         return f"{found}. A switchover waits until they have ended"
     return (
-        f"{found}. A switchover aborts them, and a Flink job then loses their records without failing. First stop the"
-        " job's input, wait until its group has no lag, and then stop the job with a savepoint"
+        f"{found}. A switchover aborts those that are open, and a Flink job then loses their records without"
+        " failing. First stop the job's input, wait until its group has no lag, and then stop the job with a savepoint"
     )
 
 
