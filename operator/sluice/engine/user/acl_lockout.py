@@ -22,6 +22,7 @@ logger = logging.getLogger(__name__)
 
 _LIFETIME: Final = timedelta(minutes=10)
 """Time for which an answer is cached. Kafka is always asked again before new ACLs are created."""
+_DENIED: Final = (*TOPIC_OR_GROUP_DENIED, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
 
 
 class OpenAccess:
@@ -93,19 +94,25 @@ class OpenAccess:
     async def _ask(
         self, cluster: Key, login: ConnectionSettings, acls: Collection[AclBinding], wanted: AbstractSet[AclBinding]
     ) -> bool:
-        """Log in as the user, and test whether it may describe a topic or group that none of the ``acls`` covers."""
-        topic, group = name_without_acls("Topic", acls), name_without_acls("Group", acls)
-        if topic is None and group is None:
-            return False  # all topics and groups have ACLs, so that no further one locks anybody out
+        """Log in as the user, and test whether it may describe a resource that none of the ``acls`` covers."""
+        topic = name_without_acls("Topic", acls)
+        group = name_without_acls("Group", acls)
+        wants_all_ids = any(acl.resource == "TransactionalId" and acl.name == "*" for acl in wanted)
+        transactional_id = name_without_acls("TransactionalId", acls) if wants_all_ids else None
+        if topic is None and group is None and transactional_id is None:
+            return False  # all of these resources have ACLs, so that no further one locks anybody out
+        error: KafkaError | None = None
         try:
             async with self._context.clusters.open_client(login) as user:
                 if topic is not None:
                     error = (await user.each_topic([topic])).errors.get(topic)
-                else:
-                    error = (await user.each_group([group or ""])).errors.get(group or "")
+                elif group is not None:
+                    error = (await user.each_group([group])).errors.get(group)
+                elif transactional_id is not None:
+                    await user.require_all_transactions_visible(transactional_id)
         except KafkaError as problem:
             error = problem
-        if error is None or error.code in TOPIC_OR_GROUP_DENIED:
+        if error is None or error.code in _DENIED:
             self._answers[cluster] = self._context.clock(), error is None
             return error is None
         raise KafkaUnreachableError(

@@ -119,12 +119,12 @@ class TransactionAdmin(OffsetAdmin):
             if code != _STILL_ENDING:
                 check_error_code(code, what)
 
-    async def require_all_transactions_visible(self) -> None:
+    async def require_all_transactions_visible(self, trial_id: str = _ANY_ID) -> None:
         """Raise `KafkaRefusedError` unless we may describe any transactional id, since listings omit the hidden ones.
 
-        Kafka checks the permission first, so the broker doesn't have to be the id's coordinator.
+        Kafka checks the permission first, so the broker doesn't have to be the coordinator of ``trial_id``.
         """
-        response = await self.read(DescribeTransactionsRequest(transactional_ids=[_ANY_ID]), "transactions")
+        response = await self.read(DescribeTransactionsRequest(transactional_ids=[trial_id]), "transactions")
         for state in response.transaction_states:
             if state.error_code == _ID_DENIED:
                 check_error_code(state.error_code, "transactions")
