@@ -58,6 +58,8 @@ def home(environment: Environment, s3: DeployedS3, solo: KafkaCluster) -> Iterat
         [manifest] = re.findall(r"```yaml\n( *apiVersion: .*?)```", GUIDE.read_text(), re.DOTALL)[:1]
         archive = yaml.safe_load(manifest) | {"metadata": {"name": NAME}}
         archive["spec"]["clusterRef"] = {"name": solo.name}
+        # The guide selects all topics, but other scenarios create, trim and delete theirs in this cluster.
+        archive["spec"]["topics"] = {"selector": {"matchLabels": {"archive": "yes"}}}
         archive["spec"]["encryption"]["confirmedCopy"] = hashlib.sha256(root_key).hexdigest()[:16]
         bucket = {"url": f"s3://{s3.create_bucket()}/main", "endpoint": s3.pod_endpoint, "region": s3.region}
         archive["spec"]["storage"] |= bucket | {"operatorSecretName": "bucket-admin"}

@@ -16,6 +16,7 @@ from typing import Any, Final
 import pytest
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import (
+    AclBinding,
     AclBindingFilter,
     AclOperation,
     AclPermissionType,
@@ -136,6 +137,11 @@ def list_tags(pod: Body) -> set[str]:
     return {one["image"].rpartition(":")[2].partition("-kafka-")[0] for one in pod["spec"]["containers"]}
 
 
+def is_added_by_upgrade(acl: AclBinding) -> bool:
+    """Whether this is the archive writer's ACL for transactional ids, which releases before 0.5.0 don't grant."""
+    return acl.restype is ResourceType.TRANSACTIONAL_ID and "sluice-archive-" in acl.principal
+
+
 def describe_kafka(client: kafka.Config) -> dict[str, Any]:
     """What Kafka has beside records: topics with their configurations, rights, and positions of the group."""
     admin = AdminClient(client)
@@ -145,10 +151,11 @@ def describe_kafka(client: kafka.Config) -> dict[str, Any]:
         resource.name: {name: entry.value for name, entry in answer.result(30).items() if not entry.is_default}
         for resource, answer in admin.describe_configs(resources).items()
     }
+    acls = admin.describe_acls(EVERYTHING).result(30)
     return {
         "partitions": {name: len(found.partitions) for name, found in topics.items()},
         "configs": configs,
-        "rights": sorted(map(str, admin.describe_acls(EVERYTHING).result(30))),
+        "rights": sorted(str(acl) for acl in acls if not is_added_by_upgrade(acl)),
         "positions": kafka.committed_offsets(client, "readers"),
     }
 
