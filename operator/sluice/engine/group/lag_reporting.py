@@ -33,7 +33,8 @@ class ObjectiveStep(GroupStep):
         async for observed in iterate_cooperatively(scan.groups):
             key, labels = observed.key, metric_labels(observed)
             by_place = observed.all_lags
-            places, lags = tuple(by_place), by_place.values()
+            places = tuple(by_place)
+            lags = by_place.values()
             metrics.set_bulk(key, metrics.group_lag_records, labels, places, [lag.records for lag in lags])
             metrics.set_bulk(key, metrics.group_lag_seconds, labels, places, [lag.seconds for lag in lags])
             if observed.verdict is not None:

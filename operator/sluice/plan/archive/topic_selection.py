@@ -142,7 +142,8 @@ def select_topics(
     declared |= {name_in_kafka(body): body for body in bodies if key_of(body) in owners}
     forbidden = {policy.topic: why for policy in policies if (why := _explain_residency(spec, policy))}
     listed = _list_named_topics(spec)
-    named, prefixes = {*listed, *own}, tuple(wanted.prefixes)
+    named = {*listed, *own}
+    prefixes = tuple(wanted.prefixes)
     names, inherited, internal, has_labelled = {}, [], [], False
     left_out = {
         name: "the topic doesn't exist in Kafka, or Sluice has no permission to see it. Create the topic, or correct"

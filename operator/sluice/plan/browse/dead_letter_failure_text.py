@@ -79,7 +79,8 @@ def _read_streams_failure(latest: Mapping[str, bytes | None]) -> RecordFailure:
     def read(name: str) -> bytes:
         return latest.get(_STREAMS + name) or b""
 
-    exception, message = read("exception"), read("message")
+    exception = read("exception")
+    message = read("message")
     parts = [exception] if exception.endswith(b": " + message) else [exception, message]
     return RecordFailure(
         read("topic").decode(errors="replace") or None,

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import NamedTuple, TypeVar
 
-from sluice.plan.archive.commits import PartitionId, RestorePoint
+from sluice.plan.archive.commits import GroupOffsets, PartitionId, RestorePoint
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
 from sluice.plan.restore.progress import Positions
@@ -14,7 +14,6 @@ from sluice.plan.standby.handover import FinalState
 from sluice.plan.standby.needed_input import NeededStarts
 from sluice.plan.standby.record import StandbyRecord
 
-ArchivedGroups = Mapping[str, Mapping[PartitionId, int]]
 OffsetsByGroup = Mapping[str, Mapping[TopicPartition, int]]
 MetadataByGroup = Mapping[str, Mapping[TopicPartition, str]]
 T = TypeVar("T")
@@ -67,7 +66,7 @@ def choose_primary_offsets(
     record: StandbyRecord,
     positions: Positions,
     newest: RestorePoint,
-    archived: ArchivedGroups,
+    archived: GroupOffsets,
     needed: NeededStarts,
     audit_topic: str,
 ) -> PrimaryOffsets:

@@ -258,7 +258,8 @@ class WriterProgress:
 
     def _settle_pending_point(self, partition: FollowedPartition, purged_end: int) -> int:
         """Drop the pending point if its group has yet to read purged records. Return the offset where a gap starts."""
-        pending, place = self.pending, partition.place
+        pending = self.pending
+        place = partition.place
         if pending is None or place not in pending.partitions or place.topic_id in pending.left_out:
             return purged_end
         needed = partition.position.offset

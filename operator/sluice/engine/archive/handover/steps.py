@@ -102,7 +102,8 @@ class HandoverSteps:
             await close_primary(agreement, request, self._watches[key])
 
     async def _find_long_transactions(self, agreement: PrimaryAgreement) -> tuple[str, ...] | None:
-        scan, report = agreement.scan, agreement.handover.primary
+        scan = agreement.scan
+        report = agreement.handover.primary
         found = await read_open_transactions(scan)
         now = scan.context.clock()
         watch = self._transactions.get(scan.archive.key) or TransactionWatch(now)
