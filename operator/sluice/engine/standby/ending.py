@@ -85,7 +85,7 @@ async def finish_promotion(
     applications = list_application_steps(applied.point, is_switchover=not is_failover)
     status = status.model_copy(update={"applications": applications})
     warnings += warn_of_dropped_metadata(with_final_groups(applied.point, step.handover.final), WORKERS_GROUPS)
-    warnings += _warn_of_defaults(step, applied)
+    warnings += warn_of_standby_defaults(step, applied)
     if is_failover:
         warnings += await warn_of_overdue_records(current, record, positions)
     await catalog.refresh_amendments()  # an Erasure that comes after this finds the promotion in the agreement
@@ -131,7 +131,7 @@ async def match_groups_to_state(step: StandbyPass, workers: StandbyWorkers) -> l
 
 
 async def abandon_standby(
-    current: RestorePass, workers: StandbyWorkers, record: StandbyRecord, of_state: Sequence[str]
+    current: RestorePass, workers: StandbyWorkers, record: StandbyRecord, further_warnings: Sequence[str]
 ) -> RestoreRecord:
     """Open a standby with the records and the groups that it has. This needs no bucket."""
     await workers.stop(current, record.plan, list(record.topics))
@@ -143,7 +143,7 @@ async def abandon_standby(
     plan = replace(record.plan, point_ms=current.context.archives.read_clock_ms())
     final = _make_final_record(record, plan, status, positions, "")
     warnings = [*assess_progress(record, {}, positions).list_warnings(), *await _open_topics(current, final, positions)]
-    warnings += of_state
+    warnings += further_warnings
     if record.promotion is not None:
         warnings.append(
             "Sluice couldn't cancel the promotion in the archive's bucket, so the primary may remain closed. Check the"
@@ -154,7 +154,8 @@ async def abandon_standby(
     )
 
 
-def _warn_of_defaults(step: StandbyPass, applied: NumberedPoint) -> list[str]:
+def warn_of_standby_defaults(step: StandbyPass, applied: NumberedPoint) -> list[str]:
+    """Warnings about the topics for which the primary's defaults are unknown."""
     own = step.record.topics
     topics = [topic for topic in applied.point.topics if topic.name in own and not own[topic.name].is_journal]
     return warn_of_unknown_defaults(topics, step.get_primary_defaults(applied), applied.compacted, is_standby=True)

@@ -28,7 +28,12 @@ from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.standby.ending import abandon_standby, finish_promotion, match_groups_to_state
+from sluice.engine.standby.ending import (
+    abandon_standby,
+    finish_promotion,
+    match_groups_to_state,
+    warn_of_standby_defaults,
+)
 from sluice.engine.standby.last_commit import fix_last_commit, read_last_commit, read_late_topics
 from sluice.engine.standby.offsets import follow_offsets
 from sluice.engine.standby.promotion import approve_promotion, cancel_promotion, take_over
@@ -180,6 +185,7 @@ class Standbys:
         known = self._known[current.cluster.key]
         await require_unchanged(self._context, current.cluster)
         warnings = None
+        of_defaults: list[str] = []
         try:
             step = await StandbyPass.open(current, known)
             if (ended := await self._finish_if_promoted(step)) is not None:
@@ -188,6 +194,8 @@ class Standbys:
             others = {id_: name for id_, name in step.handover.standbys.items() if id_ != current.kafka_id}
             await step.agree(replace(step.handover, standbys=others))
             warnings = await match_groups_to_state(step, self._workers)
+            if (newest := await step.read_point_before((await read_last_commit(step)).number)) is not None:
+                of_defaults = warn_of_standby_defaults(step, newest)
         except (ArchiveError, UserError, WaitingError) as error:
             approved, now_ms = known.record.promotion, self._context.archives.read_clock_ms()
             if approved is not None and now_ms - approved.request.time_ms < _BUCKET_PATIENCE_MS:
@@ -195,7 +203,7 @@ class Standbys:
             logger.warning("%s: can't remove the standby from its archive's list: %s", current.cluster.key, error)
         if warnings is None:
             warnings = warn_of_unmatched_state(known.record)
-        return await abandon_standby(current, self._workers, known.record, warnings)
+        return await abandon_standby(current, self._workers, known.record, [*warnings, *of_defaults])
 
     async def _finish_if_promoted(self, step: StandbyPass) -> RestoreRecord | None:
         handover, known = step.handover, step.known

@@ -8,6 +8,7 @@ from tests.simulation.kafka.groups import Commit
 from tests.support.commit_metadata import commit_of_streams, read_metadata
 from tests.unit.engine.restore.restores import advance, pass_time, read_records, story, write_old_points
 from tests.unit.engine.standby.standbys import change_handover, close_primary, follow, promote, start_standby
+from tests.unit.engine.world import CLUSTER
 
 DAY = 86_400
 YEAR_MS = str(365 * DAY * 1000)
@@ -105,6 +106,16 @@ async def test_a_failover_that_knows_no_defaults_deletes_nothing_and_says_how_to
     assert "set cleanup.policy and retention.ms in the Topic objects" in warning
     assert world.kafka.topics["orders"].config == world.primary.topics["orders"].config
     await check_history_is_kept(world)
+
+
+@story
+async def test_a_removed_standby_that_knows_no_defaults_reports_the_unlimited_retention_too(world):
+    add_history(world)
+    with write_old_points():
+        await start_standby(world)
+    world.merge(CLUSTER, {"spec": {"restoreFrom": None}})
+    (warning,) = (await advance(world))["warnings"]
+    assert "topics history, orders didn't set is therefore unlimited" in warning
 
 
 @pytest.mark.parametrize(("outage", "overdue"), [(60, None), (2400, "topic unread has"), (4000, "topics read, unread")])
