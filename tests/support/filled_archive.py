@@ -71,6 +71,16 @@ class FilledArchive:
         await self.repository.catalog.refresh()
         return chunks
 
+    async def leave_out(self, topic_id: str) -> None:
+        """Store a commit of a writer that no longer archives a topic."""
+        head = self._head
+        names = {other: name for other, name in head.names.items() if other != topic_id}
+        positions = {place: at for place, at in head.positions.items() if place.topic_id != topic_id}
+        number = head.number + 1
+        commit = ArchiveCommit(number, head.digest, "test", number, 1, "kafka", names, positions)
+        self._head = await self._chain.append(commit)
+        await self.repository.catalog.refresh()
+
     async def grant(self, file: Path, ranges: Mapping[PartitionId, tuple[int, int]]) -> ArchiveGrant:
         """Write a grant, whole or not at all, as the kubelet does."""
         grant = await build_grant(self.repository, WantedRanges(ranges))

@@ -70,7 +70,8 @@ class ArchiveGrant:
     """A window for each partition that has work, with the URLs of its packs by name, and its keys.
 
     ``amendments`` and ``erasures`` count all that the archive had when the grant was made; ``erased`` has only the keys
-    that concern the windows. Of a chunk, a grant keeps only what it takes to open it.
+    that concern the windows. Of a chunk, a grant keeps only what it takes to open it. ``left_out`` has the ids of the
+    wanted topics that are no longer archived, so that neither chunks nor gaps will follow their windows.
     """
 
     archive_id: str
@@ -81,6 +82,7 @@ class ArchiveGrant:
     amendments: int = 0
     erasures: int = 0
     ca_pem: str | None = None
+    left_out: frozenset[str] = frozenset()
 
     def to_bytes(self) -> bytes:
         """Serialize the grant as compressed JSON, with chunks as columns of small numbers."""
@@ -109,6 +111,7 @@ class ArchiveGrant:
                 for key in self.erased
             ],
             "windows": windows,
+            "leftOut": sorted(self.left_out),
         }
         return bytes(cramjam.zstd.compress(json.dumps(value, separators=(",", ":")).encode()))
 
@@ -140,7 +143,10 @@ class ArchiveGrant:
             for uid, salt, digest, ends in value["erased"]
         ]
         urls = {name: url for name, *_, url in value["packs"]}
-        return cls(value["archive"], windows, urls, keys, erased, value["amendments"], value["erasures"], value["ca"])
+        left_out = frozenset(value.get("leftOut", ()))
+        return cls(
+            value["archive"], windows, urls, keys, erased, value["amendments"], value["erasures"], value["ca"], left_out
+        )
 
     def is_used_up(self, wanted: WantedRanges, archived_ends: Mapping[PartitionId, int]) -> bool:
         """Whether a new grant would give more to a partition that has used half of its window, or that lacks one."""
@@ -184,6 +190,8 @@ async def build_grant(
         ArchiveError: the archive can't be read.
     """
     amendments = repository.catalog.amendments  # first, so that a grant never claims more than it has applied
+    head = repository.catalog.head  # before the ends, which are then final for the topics that it has left out
+    left_out = frozenset(place.topic_id for place in wanted.ranges if head and place.topic_id not in head.names)
     archived = await find_archived_ends(repository, wanted)
     ranges = {p: (start, min(end, archived.get(p, 0))) for p, (start, end) in wanted.ranges.items() if start < end}
     listed, unfinished = await _list_chunks(repository, wanted, {p: r for p, r in ranges.items() if r[0] < r[1]})
@@ -212,6 +220,7 @@ async def build_grant(
             amendments.count,
             len(amendments.erased),
             repository.store.ca,
+            left_out,
         )
         if len(grant.to_bytes()) <= most_bytes:
             return grant

@@ -138,7 +138,7 @@ class ArchiveSource:
                     missing.append((want.place, MissingOffsets(chunks[0].first if chunks else window.end, _GAP)))
             elif want.topic_id not in self._reading.live:
                 missing.append((want.place, MissingOffsets(sys.maxsize, _GONE)))
-            elif self._deleted.get(want.place) == offset:
+            elif self._deleted.get(want.place) == offset and self._is_still_archived(want):
                 self.waits_for = (
                     f"Kafka has deleted offset {offset} of {want.place}, but the archive doesn't contain that offset "
                     "yet, and doesn't list it as a gap. Check the Archive's status to see whether the archive writer "
@@ -147,6 +147,10 @@ class ArchiveSource:
             else:
                 live.append(want)
         return archived, live, missing
+
+    def _is_still_archived(self, want: WantedBatches) -> bool:
+        """Whether the archive may yet get records that Kafka has deleted, or list them as a gap."""
+        return self._grant is None or want.topic_id not in self._grant.left_out
 
     def _take(self, want: WantedBatches, chunks: Sequence[Chunk], size: int) -> bytearray:
         """About ``size`` bytes of the loaded chunks from the wanted offset on, up to the next gap."""
@@ -185,7 +189,8 @@ class ArchiveSource:
             asked = [by_place[place] for place in group]
             async with aclosing(self._live.read(asked, size, unopened=unopened)) as answers:
                 async for place, part in answers:
-                    if isinstance(part, MissingOffsets) and part.first is not None:
+                    is_deleted = isinstance(part, MissingOffsets) and part.first is not None
+                    if is_deleted and self._is_still_archived(by_place[place]):
                         self._deleted[place] = by_place[place].offset  # the archive's writer may have been in time
                         continue
                     size -= len(part.records) if isinstance(part, FetchedBatches) else 0

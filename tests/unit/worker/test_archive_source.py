@@ -212,6 +212,31 @@ async def test_when_retention_passes_the_seam_it_waits_for_the_archive(source: A
     assert source.brokers.values == VALUES
 
 
+async def test_it_stops_waiting_for_deleted_records_when_the_archive_leaves_their_topic_out(
+    source: ArchivedSource,
+) -> None:
+    await source.store(0, 40)
+    await source.grant()
+    source.expire(80)
+    fetches = source.brokers.count(FetchRequest)
+    async with source.running(skip_expired=True):
+        await source.reach(40)
+        await until(lambda: source.brokers.count(FetchRequest) > fetches)
+        await source.archive.leave_out(source.place.topic_id)
+        await source.grant(40)
+    assert source.brokers.values == VALUES[:40] + VALUES[80:]
+
+
+async def test_deleted_records_of_a_topic_that_is_no_longer_archived_end_the_replay(source: ArchivedSource) -> None:
+    await source.store(0, 40)
+    await source.archive.leave_out(source.place.topic_id)
+    await source.grant()
+    source.expire(80)
+    with pytest.raises(RangeLostError, match=r"40 to 79.*onExpired: Skip"):
+        await source.run()
+    assert (await source.run(skip_expired=True) or Counts()).expired == 40
+
+
 async def test_a_topic_that_is_created_again_is_not_read_after_the_seam(
     source: ArchivedSource, monkeypatch: pytest.MonkeyPatch
 ) -> None:
