@@ -147,7 +147,8 @@ def list_promotion_blockers(
     elif delay is not None and delay > _LONGEST_DELAY:
         before_closing.append(
             f"the standby is more than {describe_duration(_LONGEST_DELAY)} behind. Check the conditions of the"
-            " primary's Archive, and the logs of the standby's workers"
+            " primary's Archive, and the logs of the standby's workers. An open transaction on the primary also delays"
+            " the standby until it ends"
         )
     if handover.request is not None and not is_own_request(handover, record):
         before_closing.append(f"a switchover to another standby, {handover.request.cluster}, is in progress")
