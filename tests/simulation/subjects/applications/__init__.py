@@ -8,6 +8,7 @@
 ``troubles.py``    other producers' long transactions, stalled restore points and other faults
 ``gaps.py``        real and false gaps
 ``recoveries.py``  restores, failovers and switchovers
+``failovers.py``   what can happen just before, during and after a failover
 ``comparison.py``  the records, groups and settings of the new cluster, compared with the old one
 ``results.py``     the applications' results once they have continued
 =================  ===================================================================================

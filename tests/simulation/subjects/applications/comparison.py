@@ -17,6 +17,7 @@ from tests.simulation.subjects.applications.sites import (
     MAILER,
     PARALLEL,
     PAYMENTS,
+    PRICER,
     REPARTITION,
     ROWS,
     STATE_TOPICS,
@@ -26,7 +27,13 @@ from tests.simulation.subjects.archives.model import list_values_between
 from tests.simulation.subjects.standby.comparison import is_present
 from tests.simulation.subjects.standby.following import read_time
 
-_READ_TOPICS = {COUNTER: (CLICKS, REPARTITION), PARALLEL: (CLICKS, ROWS), MAILER: (CUSTOMERS,), BILLING: (PAYMENTS,)}
+_READ_TOPICS = {
+    COUNTER: (CLICKS, REPARTITION),
+    PRICER: (CLICKS,),
+    PARALLEL: (CLICKS, ROWS),
+    MAILER: (CUSTOMERS,),
+    BILLING: (PAYMENTS,),
+}
 _POINT_SECONDS = 1
 """The parts of a restore point are read within this time. The status also rounds its time down to a second."""
 _LONGEST_COMMIT_SECONDS = 20
@@ -61,6 +68,7 @@ class RecoveryComparison:
     Attributes:
         complete_until: what was committed before this time must have survived.
         repeats_from: only work that ended from this time on may be done again.
+        state_until: work that began after this time can't be part of the new cluster's state.
         has_gone_back: whether a fault has forced the groups back to earlier offsets, and the result warns of that.
     """
 
@@ -78,6 +86,7 @@ class RecoveryComparison:
         self.point_time = math.inf if is_exact else read_time(self._new.restore["pointTime"])
         self.complete_until = self.point_time
         self.repeats_from = max(self.point_time, self._find_newest_state()) - _POINT_SECONDS
+        self.state_until = self.repeats_from + 3 * _POINT_SECONDS
         self.has_gone_back = False
         transactions = simulation.workload.transactions
         is_stuck = any(self._is_stuck(work, simulation.now) for work in transactions)
@@ -125,6 +134,18 @@ class RecoveryComparison:
                 due = [number for number, one in partition.originals.items() if one.record.offset < end]
                 for one in self._list_missing(partition, due)[:1]:
                     yield "a failover has every archived record, except of state", f"{partition.name} is missing {one}"
+
+    def list_clicks_in_tail(self):
+        """The numbers of the copied clicks behind a transaction that was open at the restore point."""
+        numbers = []
+        for partition in self._partitions:
+            if partition.place[0] == CLICKS:
+                written = partition.old.written.get(partition.place[1], ())
+                undecided = (one for one in written if one.batch.transactional and one.decided >= self.point_time)
+                start = min((one.record.offset for one in undecided), default=math.inf)
+                behind = [number for number, one in partition.originals.items() if one.record.offset > start]
+                numbers += filter(partition.has, behind)
+        return numbers
 
     def _find_wrong_topics(self):
         for name in TOPICS:
@@ -188,8 +209,10 @@ class RecoveryComparison:
             yield "metadata that may contain offsets is dropped", kept
         if group and not self.has_gone_back and not _mentions(result, PARALLEL):
             yield "the result lists the groups whose metadata was dropped", result
-        if COUNTER in self._new.kafka.groups and not _mentions(result, COUNTER):
-            yield "the result lists the Kafka Streams applications", result
+        steps = self._new.restore.get("applications", ())
+        listed = [name for step in steps if step["type"] == "KafkaStreams" for name in step.get("names", ())]
+        if sorted(listed) != [name for name in (COUNTER, PRICER) if name in self._new.kafka.groups]:
+            yield "the result lists the Kafka Streams applications", listed
 
 
 def _retention(topic):

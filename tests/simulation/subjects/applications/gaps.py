@@ -12,7 +12,7 @@ _LOSS = re.compile(r"never reached|didn't have all records|missing the offsets|\
 
 
 class Gaps(Subject):
-    """``real`` has the names of the topics that have lost records which nobody had read."""
+    """``real`` has the names of the topics that have lost unread records, or any in an unclean election."""
 
     name = "gaps"
 
@@ -33,7 +33,7 @@ class Gaps(Subject):
         self.real.add(topic)
         standby = self._sites.standby
         if topic == LOGS and standby and standby.status.get("state") == "Following":
-            self._missed_by = standby
+            self._missed_by = standby.kafka.topics.get(LOGS)
         workload.write(topic, 0)
         workload.kafka.delete_records(topic, 0, -1)
         self._sites.expect(_REAL, lambda: topic in self._read_report())
@@ -48,7 +48,8 @@ class Gaps(Subject):
         reports = [warning for warning in site.restore.get("warnings", ()) if _LOSS.search(warning)]
         for report in reports:
             self._require_real(report)
-        if site is self._missed_by and not any(LOGS in report for report in reports):
+        # A topic that is filled later, or again, starts behind the gap.
+        if site.kafka.find_topic(LOGS) is self._missed_by and not any(LOGS in report for report in reports):
             self.simulation.violate(_REAL, site.restore)
 
     def check_request(self, site):

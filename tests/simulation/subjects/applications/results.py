@@ -10,8 +10,8 @@ _LOST = "each surviving input has its result"
 _TWICE = "an input counts twice only if it was processed at the moment of the restore point"
 
 
-def find_wrong_counts(kafka, history, repeats):
-    """``repeats`` counts how often each click or window may have been processed again."""
+def find_wrong_counts(kafka, history, repeats, recounts):
+    """The output may repeat a click or window as often as ``repeats`` says, and the state as ``recounts`` says."""
     clicks = [name_click(read_number(one.record)) for one in history.find(kafka, CLICKS).list_all()]
     results = Counter(one.record.key.decode() for one in history.find(kafka, RESULTS).list_all())
     counted = Counter()
@@ -20,10 +20,10 @@ def find_wrong_counts(kafka, history, repeats):
         windows = read_windows(kafka, partition)
         counted.update(click for window in windows.values() for click in window)
         closed += [name_window(partition, window) for window in sorted(windows)[:-1]]
-    for where, counts in (("state", counted), ("output", results)):
+    for where, counts, allowed in (("state", counted, recounts), ("output", results, repeats)):
         if missing := [click for click in clicks if not counts[click]]:
             yield _LOST, f"the {where} is missing {missing}"
-        if twice := {click: counts[click] for click in clicks if counts[click] > 1 + repeats[click]}:
+        if twice := {click: counts[click] for click in clicks if counts[click] > 1 + allowed[click]}:
             yield _TWICE, f"the {where} has {twice}"
     if missing := [window for window in closed if not results[window]]:
         yield "each closed window has its final result", missing

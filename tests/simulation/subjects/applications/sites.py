@@ -7,6 +7,7 @@ from tests.simulation.subjects.standby.sites import Sites
 
 COUNTER = "shop-counter"
 PARALLEL = "shop-parallel"
+PRICER = "shop-pricer"
 MAILER = "shop-mailer"
 BILLING = "shop-billing"
 BILLING_OBJECT = Key("ConsumerGroup", "shop", BILLING)

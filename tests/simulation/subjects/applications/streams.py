@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from tests.simulation.kafka import Commit
 from tests.simulation.subjects.applications.clients import find_offset, read_number
-from tests.simulation.subjects.applications.sites import CHANGELOG, CLICKS, COUNTER, REPARTITION, RESULTS
+from tests.simulation.subjects.applications.sites import CHANGELOG, CLICKS, COUNTER, PRICER, REPARTITION, RESULTS
 
 _WINDOW_MS = 10_000
 _PURGE_SECONDS = 25
@@ -44,6 +44,15 @@ def read_windows(kafka, partition):
     """The names of the clicks in each window, as a new instance restores them from the changelog."""
     latest = {record.key: record.value for record in kafka.find_partition(CHANGELOG, partition).records()}
     return {int(key): json.loads(value) for key, value in latest.items()}
+
+
+def look_up_prices(workload, kafka):
+    """A second application has only a global table, and so no internal topics by which to recognize it."""
+    log = kafka.find_partition(CLICKS, 0)
+    while True:
+        workload.require("Read")
+        kafka.commit(PRICER, {log.place: Commit(log.stable_end, StreamTime(kafka.now_ms()).encode())})
+        yield
 
 
 class WindowCounter:

@@ -15,6 +15,7 @@ _FAULTS = (
     "slow markers",
     "coordinators",
 )
+_LONGEST_DELAY_SECONDS = 120
 _OLDEST_POINT_SECONDS = 45
 """A restore point comes every ten seconds, but it may wait for transactions, and a purge may spoil it."""
 
@@ -96,6 +97,13 @@ class Troubles(Subject):
         primary.kafka.refuses.clear()
         self._forget_faults()
 
+    def commit_blocking_transactions(self):
+        """The manual: an open transaction delays the standby, and no switchover starts with a delay of two minutes."""
+        began = [work.began for work in self._open if work.transaction.partitions]
+        if began and self.simulation.now - min(began) > _LONGEST_DELAY_SECONDS and self._workload.may("Write"):
+            while self._open:
+                self.end_transaction(commits=True, then=0)
+
     def move_to_primary(self):
         self._open.clear()
         self._forget_faults()
@@ -106,6 +114,9 @@ class Troubles(Subject):
     def list_open_ids(self):
         """The ids of the other producers' transactions that have written something."""
         return [work.transaction.id for work in self._open if work.transaction.partitions]
+
+    def has_uncommitted_transactions(self):
+        return bool(self._open)
 
     def note_first_point(self):
         self._calm_since = self.simulation.now

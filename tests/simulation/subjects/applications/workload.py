@@ -12,7 +12,7 @@ from tests.simulation.kafka.transactions import Transaction
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.applications import clients
 from tests.simulation.subjects.applications.sites import CLICKS, PAYMENTS, PRICES
-from tests.simulation.subjects.applications.streams import WindowCounter
+from tests.simulation.subjects.applications.streams import WindowCounter, look_up_prices
 from tests.simulation.subjects.standby.sites import DAY
 
 _TURN_SECONDS = 2.3
@@ -118,6 +118,7 @@ class Workload(Subject):
             _Client(partial(clients.read_in_parallel, self), (0, 1)),
             _Client(partial(clients.send_mails, self), (0, 0, 1)),
             _Client(partial(clients.bill, self), (0, 0, 1)),
+            _Client(partial(look_up_prices, self), (0, 1)),
         ]
         self.kafka.before_request = partial(self._meet_request, self.kafka.before_request)
         for client in self._clients:
@@ -131,6 +132,17 @@ class Workload(Subject):
         if self._timer:
             self._timer.cancel()
         self._timer = None
+
+    def end_transactions(self):
+        """Do what the coordinators do without the clients: finish the decided transactions, and abort the others."""
+        for work in self.transactions:
+            transaction = work.transaction
+            if transaction.open:
+                self.kafka.abort(transaction)
+            elif work.is_committed and work.ended == math.inf:
+                for participant in (*transaction.partitions, *transaction.offsets):
+                    self.kafka.write_marker(transaction, participant)
+                work.ended = self.simulation.now
 
     def send_rows(self):
         """Let the source send a row to each partition, and store its progress."""

@@ -35,28 +35,17 @@ def check_stranded_records(simulation):
 
 
 def replay_stranded_records(simulation):
-    """Apply the printed ReplayJobs in the old region, which can log in to the new primary only if that is external."""
+    """The old region can log in to the new primary only if that is external."""
     sites, (primary, standby) = simulation.sites, simulation.sites.list_both()
     region, comparison = primary.region, ClusterComparison(simulation)
     if standby.kind == "managed" or not standby.status["previousPrimary"].get("stranded"):
         return
-    _create_missing_partitions(primary, standby)
+    create_missing_partitions(primary, standby)
     for name in region.get_status(ARCHIVE)["handover"].get("compacted") or ():
         standby.kafka.set_config(name, {"message.timestamp.type": None})  # the replay refuses LogAppendTime
     for name in standby.list_topics():  # stranded records keep their timestamps
         standby.kafka.set_config(name, {"message.timestamp.before.max.ms": None})
-    primary.put_secret("sluice-login", {"username": "sluice", "password": "secret"})
-    region.apply(*_NEW_PRIMARY, {"external": standby.region.cluster.spec["external"]})
-    sites.await_ready(primary, _NEW_PRIMARY)
-    printed = region.command("standby", "show", CLUSTER.name, "-n", CLUSTER.namespace, "--replays", "-o", "json")
-    manifests = json.loads(printed.stdout)["items"]
-    if not all(map(region.apply_manifest, manifests)):
-        simulation.violate(_COPIED, simulation.notices[-1])
-    keys = list(map(key_of, manifests))
-    sites.wait_patiently(lambda: all(region.get_status(key).get("phase") in ENDED for key in keys))
-    for key in keys:
-        if region.get_status(key).get("phase") != "Completed":
-            simulation.violate(_COPIED, f"{key}: {region.get_condition(key)}")
+    apply_printed_replays(simulation)
     for partition in comparison.partitions:
         target = sites.history.find(standby.kafka, partition.place[0])
         counts = Counter(map(_read_number, target.list_all()))
@@ -70,6 +59,25 @@ def replay_stranded_records(simulation):
             simulation.violate(_COPIED, f"{partition.place} is missing {missing}, and has {counts.most_common(1)}")
 
 
+def apply_printed_replays(simulation, without=()):
+    """Run the printed ReplayJobs in the old region, except for the topics that the user leaves out."""
+    sites = simulation.sites
+    primary, standby = sites.list_both()
+    region = primary.region
+    primary.put_secret("sluice-login", {"username": "sluice", "password": "secret"})
+    region.apply(*_NEW_PRIMARY, {"external": standby.region.cluster.spec["external"]})
+    sites.await_ready(primary, _NEW_PRIMARY)
+    printed = region.command("standby", "show", CLUSTER.name, "-n", CLUSTER.namespace, "--replays", "-o", "json")
+    manifests = [one for one in json.loads(printed.stdout)["items"] if one["spec"]["source"]["topic"] not in without]
+    if not all(map(region.apply_manifest, manifests)):
+        simulation.violate(_COPIED, simulation.notices[-1])
+    keys = list(map(key_of, manifests))
+    sites.wait_patiently(lambda: all(region.get_status(key).get("phase") in ENDED for key in keys))
+    for key in keys:
+        if region.get_status(key).get("phase") != "Completed":
+            simulation.violate(_COPIED, f"{key}: {region.get_condition(key)}")
+
+
 def _is_superseded(written, target, index):
     """The manual: in a compacted topic, the replay keeps a value of the same key with an equal or later timestamp."""
     key, time = written.record.key, written.record.timestamp
@@ -81,7 +89,7 @@ def _read_number(written):
     return dict(written.record.headers)["number"]
 
 
-def _create_missing_partitions(primary, standby):
+def create_missing_partitions(primary, standby):
     for old in map(primary.kafka.find_topic, primary.list_topics()):
         if (new := standby.kafka.topics.get(old.name)) is None:
             standby.kafka.create_topic(old.name, len(old.partitions), old.config)
