@@ -5,10 +5,10 @@ import asyncio
 from tests.simulation.subjects.applications.clients import read_number, read_stored_row, store_row
 from tests.simulation.subjects.applications.sites import CLICKS, CONNECT_OFFSETS, RESULTS, ROWS
 from tests.simulation.subjects.archives.storage import ARCHIVE
-from tests.simulation.subjects.standby.comparison import is_present
 from tests.simulation.subjects.standby.stranded import apply_printed_replays, create_missing_partitions
 
 _ARCHIVING_SECONDS = 12
+_CLOSING_SECONDS = 15
 _TAIL_SECONDS = 45
 """A restore point with a tail is committed within this time."""
 
@@ -32,8 +32,19 @@ def elect_unclean_while_workers_lag(simulation):
     simulation.wait(_ARCHIVING_SECONDS)
 
 
-def await_tail(simulation, request_failover):
-    """Request a failover, and return at the moment when the standby gets a click from behind an open transaction."""
+def replace_failover(simulation, request):
+    """A switchover replaces a failover that has appended a tail, while no worker can fill that topic again."""
+    sites = simulation.sites
+    _await_tail(simulation, request)
+    sites.standby.stop_pods()
+    request("Switchover")
+    if sites.wait_until(lambda: not simulation.workload.may("Write"), _CLOSING_SECONDS):
+        simulation.violate("the primary stays open while topics with a tail are filled again", sites.describe())
+    sites.standby.heal()
+
+
+def _await_tail(simulation, request):
+    """Request a failover, and return at the moment when the workers commit a click from behind an open transaction."""
     sites = simulation.sites
     primary, standby = sites.list_both()
     simulation.outages.open_transaction(topic=CLICKS, then=0)
@@ -41,26 +52,20 @@ def await_tail(simulation, request_failover):
     number = read_number(sites.history.find(primary.kafka, CLICKS).written[0][-1].record)
     simulation.wait(_TAIL_SECONDS)
     arrived = asyncio.Event()
-    with_tail = sites.history.find(standby.kafka, CLICKS)
-
-    def has_tail():
-        is_there = standby.kafka.topics.get(CLICKS) is with_tail.topic
-        return is_there and any(is_present(one) and read_number(one.record) == number for one in with_tail.written[0])
 
     def note_change(site, change):
-        if site is standby and change.kind == "append" and has_tail():
-            arrived.set()
-        if site is primary and change.kind == "acl" and change.after and change.after.permission == "Deny":
-            sites.after_change.remove(note_change)
-            if has_tail():
-                sites.note_breach("a switchover closes the primary only after topics with a tail are refilled", CLICKS)
+        if site is standby and change.kind == "transaction":
+            copies = sites.history.find(standby.kafka, CLICKS).list_committed(0)
+            if any(read_number(one.record) == number for one in copies):
+                arrived.set()
 
     sites.after_change.append(note_change)
-    request_failover()
+    request("Failover")
     try:
         simulation.run(asyncio.wait_for(arrived.wait(), 100))
     except TimeoutError:
         simulation.violate("a failover copies the records behind an open transaction", sites.describe())
+    sites.after_change.remove(note_change)
 
 
 def replay_stranded_input(simulation):

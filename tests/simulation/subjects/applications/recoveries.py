@@ -73,7 +73,7 @@ class ApplicationRecoveries(Subject):
         if way == _AFTER_ELECTION:
             sites.standby.heal()
         if way == _REPLACED:
-            failovers.await_tail(simulation, lambda: self._request("Failover"))
+            failovers.replace_failover(simulation, self._request)
         if way == "restore":
             self._restore()
         else:
