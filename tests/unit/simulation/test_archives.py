@@ -18,14 +18,14 @@ def test_a_writer_that_was_frozen_over_midnight_commits_nothing_under_the_key_of
         simulation.faults.skip(time="2d")
 
 
-def test_a_restore_beside_a_long_transaction_has_the_other_topics_and_tells_what_is_older():
+def test_a_restore_beside_a_long_transaction_has_all_topics_and_moves_no_group_back():
     with story("disasters", 3) as simulation:
         simulation.clients.start_connector(then=0)
         simulation.lateness.run_transactional_job(name="orders", seconds=130, then=0)
         simulation.disasters.lose_everything(point="newest", order=0, then=60)
         restore = simulation.get_status(CLUSTER)["restore"]
         assert restore["phase"] == "Completed"
-        assert any(text.startswith("partitions orders-0, orders-1 end before an open") for text in restore["warnings"])
+        assert not [text for text in restore["warnings"] if "open transaction" in text]
         assert simulation.kafka.topics["__connect_offsets"].partitions[0].records()
 
 
