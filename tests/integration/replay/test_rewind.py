@@ -121,6 +121,7 @@ async def test_a_group_with_members_is_waited_for_or_refused_and_they_are_named(
     here: World, kafka: KafkaCluster, protocol: str
 ) -> None:
     name = await consumed(here, kafka)
+    await Ledger(here.admin, lambda: None).create_topic()  # a move's mark is an offset in that topic
     config = {"group.protocol": protocol, "client.id": "teller"}
     with member(kafka, name, name, **config) as consumer:
         key = await rewind(here, name, {"at": "Earliest"})
