@@ -108,11 +108,7 @@ async def _find_erased_days(
                 continue
             if isinstance(data, DamagedArchiveError):
                 await _require_other_copy(repository, commit, chunk, data)
-                found = {
-                    key.erasure for key in erased if chunk.first < key.ends.get(chunk.place, 0)
-                }  # it may have them
-            else:
-                found = _remove_records(chunk, data, erased)[1]
+            found = _find_erasures(chunk, data, erased)
             spans.update((first, day, uid) for uid in found)
             found_days.update([day] if found else ())
     return spans
@@ -130,12 +126,15 @@ async def _find_erased_days_of_tails(
     )
     async with aclosing(read_stored_chunks(repository, unknown)) as chunks:
         async for _, chunk, data in chunks:
-            if isinstance(data, DamagedArchiveError):  # it may have them, and somebody may put it back
-                found = {key.erasure for key in erased if chunk.first < key.ends.get(chunk.place, 0)}
-            else:
-                found = _remove_records(chunk, data, erased)[1]
-            spans.update((chunk.key.day, chunk.key.day, uid) for uid in found)
+            spans.update((chunk.key.day, chunk.key.day, uid) for uid in _find_erasures(chunk, data, erased))
     return spans
+
+
+def _find_erasures(chunk: Chunk, data: memoryview | DamagedArchiveError, erased: tuple[ErasedKey, ...]) -> set[str]:
+    """The Erasures that have records in a chunk. A damaged one may have any, and somebody may put it back."""
+    if isinstance(data, DamagedArchiveError):
+        return {key.erasure for key in erased if chunk.first < key.ends.get(chunk.place, 0)}
+    return _remove_records(chunk, data, erased)[1]
 
 
 async def _require_other_copy(
