@@ -30,7 +30,7 @@ GROUP = {"topics": [CLICKS], "deadLetters": {"topic": DEAD_LETTERS, "format": "S
 
 
 @dataclass
-class Scene:
+class RunningStreams:
     regions: Regions
     application: KafkaStreams
 
@@ -46,7 +46,7 @@ async def scene(kubeconfig, s3, tmp_path_factory):
                 group.create_task(application.start(regions.primary))
                 group.create_task(regions.start_standby())
             await wait_until_protected(regions, Recovery.SWITCHOVER)
-            yield Scene(regions, application)
+            yield RunningStreams(regions, application)
         finally:
             await application.close()
 

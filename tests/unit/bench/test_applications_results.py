@@ -24,14 +24,14 @@ RIGHT = ClickTopics(
 RATE = 2
 
 
-def judge(acknowledged=(OLD, NEW), **changes):
+def compare_results(acknowledged=(OLD, NEW), **changes):
     found = compare_clicks(replace(RIGHT, **changes), acknowledged, RATE)
     return found.wrong, found.lost, found.repeated_s
 
 
 def test_exact_results_have_no_differences():
-    assert judge() == (0, 0, 0)
-    assert judge(user_totals=None) == (0, 0, 0)
+    assert compare_results() == (0, 0, 0)
+    assert compare_results(user_totals=None) == (0, 0, 0)
 
 
 @pytest.mark.parametrize(
@@ -51,19 +51,19 @@ def test_exact_results_have_no_differences():
     ],
 )
 def test_each_difference_is_counted(changes, expected):
-    assert judge(**changes) == expected
+    assert compare_results(**changes) == expected
 
 
 def test_a_click_that_the_copy_has_duplicated_is_counted_twice():
-    assert judge(clicks=[*RIGHT.clicks, OLD[2]], team_totals=[("red", 4), ("blue", 2)]) == (1, 0, 0.5)
+    assert compare_results(clicks=[*RIGHT.clicks, OLD[2]], team_totals=[("red", 4), ("blue", 2)]) == (1, 0, 0.5)
 
 
 def test_a_disaster_may_lose_the_last_clicks_of_a_partition_but_a_switchover_may_not():
-    assert judge(acknowledged=([*OLD, Click(4, "ann", 0, 6000)], NEW)) == (1, 0, 0)
+    assert compare_results(acknowledged=([*OLD, Click(4, "ann", 0, 6000)], NEW)) == (1, 0, 0)
 
 
 def test_a_missing_click_before_a_surviving_one_is_lost():
-    assert judge(acknowledged=([Click(-1, "ann", 0, 500), *OLD], NEW)) == (1, 1, 0)
+    assert compare_results(acknowledged=([Click(-1, "ann", 0, 500), *OLD], NEW)) == (1, 1, 0)
 
 
 QUIET = RecoveryReports(archive=[], messages=["restored 3 topics"], incomplete=[], confirmed=[])
