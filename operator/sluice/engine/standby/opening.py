@@ -21,7 +21,7 @@ from sluice.engine.standby.approvals import judge_approvals
 from sluice.engine.standby.ending import abandon_standby, match_groups_to_state
 from sluice.engine.standby.promotion import cancel_promotion
 from sluice.engine.standby.step import KnownStandby, StandbyPass
-from sluice.engine.standby.topics import describe_copies
+from sluice.engine.standby.topics import list_remaining_copies
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.approval import REQUESTED_BY, ApprovalRuling
@@ -124,7 +124,7 @@ async def _find_topics_with_erased_keys(
 ) -> set[str]:
     """The topics that may contain an erased key, except those that were deleted on the standby."""
     names = find_erased_topics(record, step.repository.catalog.amendments.erased if step else ())
-    return set(await describe_copies(current.admin, record, names))
+    return await list_remaining_copies(current.admin, record, names)
 
 
 async def _audit_approval(current: RestorePass, known: KnownStandby, approval: ReplayApproval) -> None:

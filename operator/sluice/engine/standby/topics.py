@@ -115,13 +115,11 @@ def _report_leaderless(step: StandbyPass) -> None:
         )
 
 
-async def describe_copies(
-    admin: KafkaAdmin, record: StandbyRecord, names: Collection[str]
-) -> dict[str, TopicDescription]:
+async def list_remaining_copies(admin: KafkaAdmin, record: StandbyRecord, names: Collection[str]) -> set[str]:
     """Those of these topics of the record that haven't been deleted on the standby."""
     found = await admin.describe_topics(sorted(names)) if names else {}
     await _require_deleted(admin, set(names).difference(found))
-    return {name: topic for name, topic in found.items() if topic.id == record.topics[name].target_id}
+    return {name for name, topic in found.items() if topic.id == record.topics[name].target_id}
 
 
 async def _require_deleted(admin: KafkaAdmin, names: Collection[str]) -> None:
