@@ -25,7 +25,7 @@ FOLDER: Final = ROOT / "build" / "demo" / "switchover"
 EAST: Final = "sluice-east"
 WEST: Final = "sluice-west"
 TOTAL_STEPS: Final = 13
-_FOLLOW: Final = {"op": "add", "path": "/spec/restoreFrom", "value": {"archive": {"name": ARCHIVE}, "follow": True}}
+FOLLOW: Final = {"op": "add", "path": "/spec/restoreFrom", "value": {"archive": {"name": ARCHIVE}, "follow": True}}
 _NEXT_COMMANDS: Final = (
     f"kubectl sluice -n {WEST} standby show {CLUSTER}",
     f"kubectl sluice -n {EAST} status",
@@ -40,18 +40,24 @@ def run_demo(steps: Steps) -> None:
     Raises:
         StepFailedError: one failed.
     """
-    move_clients(prepare_demo(steps, FOLDER, EAST, WEST), WEST)
+    east = prepare_demo(steps, FOLDER, EAST, WEST)
+    flights = create_primary(east)
+    move_clients(east, create_standby(east, WEST), flights)
     print_next_commands(steps, _NEXT_COMMANDS)
 
 
-def move_clients(east: Disaster, standby_namespace: str) -> Disaster:
-    """Create the primary and its standby, switch over under load, and check the result. Returns the new primary."""
-    steps = east.steps
+def create_primary(east: Disaster) -> list[kafka.Read]:
+    """Create the primary and archive the flights. Returns the flights as the primary has stored them."""
     east.create_cluster()
     east.confirm_key()
     flights = _produce_flights(east)
     east.wait_for_restore_point()
-    west = _create_standby(east, standby_namespace)
+    return flights
+
+
+def move_clients(east: Disaster, west: Disaster, flights: list[kafka.Read]) -> None:
+    """Switch over under load, and check the result."""
+    steps = east.steps
     with (
         RegionClients(east.cluster.client(), "east", TOPIC, GROUP) as old,
         RegionClients(west.cluster.client(), "west", TOPIC, GROUP, retry_seconds=1, lags=False) as new,
@@ -77,7 +83,6 @@ def move_clients(east: Disaster, standby_namespace: str) -> Disaster:
             step.say(f"reading {TOPIC} with another client")
             tell(step, check.check_switchover(east.events, flights, west.cluster.read(TOPIC), old, new))
     west.wait_for_next_timeline()
-    return west
 
 
 def _produce_flights(east: Disaster) -> list[kafka.Read]:
@@ -89,9 +94,10 @@ def _produce_flights(east: Disaster) -> list[kafka.Read]:
         return east.cluster.read(TOPIC)
 
 
-def _create_standby(east: Disaster, namespace: str) -> Disaster:
+def create_standby(east: Disaster, namespace: str) -> Disaster:
+    """Create a standby, list it in the primary's Archive, and wait until a switchover is possible."""
     with east.steps.step("Create a standby") as step:
-        west = east.copy_to(namespace, _FOLLOW)
+        west = east.copy_to(namespace, FOLLOW)
         west.apply("before")
         step.result(f"$ kubectl apply -k {os.path.relpath(west.folder)}")
         seen = partial(show_readiness, step, "standby")
