@@ -60,6 +60,9 @@ class MemoryBucket:
     reading back fails too. ``requests`` has every action with its name. ``after_write`` gets those of each object
     that was created or deleted. ``link`` carries all uploads, and all reads of ranges.
 
+    Uploads whose names start with ``delayed_prefix`` time out without an effect. They remain in ``delayed`` until
+    `deliver_delayed` lets them arrive.
+
     A listing takes one request for each ``page_size`` entries that it passes; with ``hidden``, each version and delete
     marker is an entry. ``listings`` has the folder, the ``limit`` and the number of names of each.
     """
@@ -75,6 +78,8 @@ class MemoryBucket:
     ignores_locks: bool = False
     refuses_signed_urls: bool = False
     lost_answers: int = 0
+    delayed_prefix: str | None = None
+    delayed: tuple[tuple[str, bytes], ...] = ()
     page_size: int = 1000
     link: SlowLink | None = None
     before: Hook | None = None
@@ -97,6 +102,13 @@ class MemoryBucket:
         stored = StoredVersion(f"v{next(self._numbers)}" if self.versioned else None, data, locked_until)
         self.objects[name] = [*(self.objects.get(name, []) if self.versioned else []), stored]
         return stored.version
+
+    def deliver_delayed(self) -> None:
+        """Let the delayed uploads arrive in their order. Each still has the condition that its name is free."""
+        for name, data in self.delayed:
+            if self.read(name) is None:
+                self.overwrite(name, data)
+        self.delayed = ()
 
     def hide(self, name: str) -> None:
         """Delete without naming a version, which no lock prevents."""
@@ -179,6 +191,9 @@ class MemoryStore:
     async def create(self, name: str, data: bytes | bytearray | memoryview, *, locked_until: int = 0) -> str | None:
         bucket = self.bucket
         await bucket.receive("create", name)
+        if bucket.delayed_prefix is not None and name.startswith(bucket.delayed_prefix):
+            bucket.delayed += ((name, bytes(data)),)
+            raise BucketUnreachableError(f"{self.url} didn't respond in time. Check the endpoint")
         if bucket.link:
             await bucket.link.upload(name, len(data))
         if bucket.full:

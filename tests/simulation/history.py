@@ -14,6 +14,8 @@ ACTS = 50
 _PAUSES = (0, 0.01, 0.03, *[USUAL_PAUSE] * 12, 35)
 _KEPT_KINDS = 0.7
 """Part of the kinds of acts that a history draws from."""
+_EPILOGUE_CYCLE, _EPILOGUE_REMAINDERS = 13, (0, 8, 9, 10)
+"""The seeds that get an epilogue. The cycle shares no factor with those by which subjects choose their variants."""
 
 
 class Act(NamedTuple):
@@ -100,21 +102,39 @@ def _run(theme, seed, list_acts, recorders=()):
     return history
 
 
+def draw_epilogue(simulation):
+    """The act that ends this seed's history, or None. Each theme's epilogues include one that is always possible."""
+    kinds = _list_kinds(simulation, is_epilogue=True)
+    if not kinds or simulation.seed % _EPILOGUE_CYCLE not in _EPILOGUE_REMAINDERS:
+        return None
+    return _draw_act(random.Random(f"epilogue {simulation.seed}"), kinds)  # noqa: S311 - it has to be repeatable
+
+
 def _draw_acts(simulation, length):
     chance = random.Random(f"acts {simulation.seed}")  # noqa: S311 - it has to be repeatable
-    kinds = [
+    kinds = _list_kinds(simulation, is_epilogue=False)
+    kinds = [kind for kind in kinds if kind[2].always or chance.random() < _KEPT_KINDS]
+    for _ in range(length):
+        yield _draw_act(chance, kinds)
+    if epilogue := draw_epilogue(simulation):
+        yield epilogue
+
+
+def _list_kinds(simulation, *, is_epilogue):
+    return [
         (subject, name, method.action)
         for subject in simulation.subjects
         for name in dir(type(subject))
-        if hasattr(method := getattr(type(subject), name), "action")
+        if hasattr(method := getattr(type(subject), name), "action") and method.action.is_epilogue == is_epilogue
     ]
-    kinds = [kind for kind in kinds if kind[2].always or chance.random() < _KEPT_KINDS]
+
+
+def _draw_act(chance, kinds):
     weights = [action.weight for _, _, action in kinds]
-    while length:
+    while True:
         [(subject, name, action)] = chance.choices(kinds, weights)
         values = {key: list(given(subject) if callable(given) else given) for key, given in action.choices.items()}
         if all(values.values()):
             arguments = {key: chance.choice(choices) for key, choices in values.items()}
             if action.when(subject, **arguments):
-                length -= 1
-                yield Act(subject.name, name, arguments, chance.choice(_PAUSES))
+                return Act(subject.name, name, arguments, chance.choice(_PAUSES))

@@ -18,15 +18,18 @@ class Action(NamedTuple):
     weight: float
     when: Callable
     always: bool
+    is_epilogue: bool
     choices: dict
 
 
-def action(weight=1, *, when=lambda subject, **arguments: True, always=False, **choices):
+def action(weight=1, *, when=lambda subject, **arguments: True, always=False, is_epilogue=False, **choices):
     """Declare a method of a subject as an act that histories draw.
 
     Each further keyword is a parameter of the method, with its values: literals, or a function of the subject that
     lists them. The act is left out unless ``when(subject, **arguments)``. Each history goes without some kinds of acts,
     so that the others meet more often; it never goes without one that has ``always``.
+
+    An act that ``is_epilogue`` is drawn only after all others, so adding one changes no seed's other acts.
 
     A call also takes ``then``: the seconds that pass afterwards. Then the checks run.
     """
@@ -38,7 +41,7 @@ def action(weight=1, *, when=lambda subject, **arguments: True, always=False, **
                 method(subject, **arguments)
                 subject.simulation.wait(then)
 
-        perform.action = Action(weight, when, always, choices)
+        perform.action = Action(weight, when, always, is_epilogue, choices)
         return perform
 
     return declare

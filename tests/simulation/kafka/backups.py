@@ -1,8 +1,23 @@
-"""Backups of the controllers' metadata, as far as it describes topics and their replicas."""
+"""Backups of the controllers' metadata, as far as it describes topics and their replicas, and clones of all volumes."""
 
+from copy import deepcopy
 from typing import NamedTuple
 
 from tests.simulation.kafka.log import Partition
+
+_ON_VOLUMES = (
+    "cluster_id",
+    "topics",
+    "deleted_topic_ids",
+    "groups",
+    "group_configs",
+    "transactions",
+    "next_producer_id",
+    "acls",
+    "credentials",
+    "quotas",
+    "default_config",
+)
 
 
 class PartitionMetadata(NamedTuple):
@@ -21,6 +36,13 @@ class MetadataBackup(NamedTuple):
 
 class BackupActs:
     """The part of `Kafka` whose controllers go back to a backup."""
+
+    def clone_volumes(self, original):
+        """Start with copies of all volumes of a cluster with the same broker ids. Returns the memo of ``deepcopy``."""
+        assert self.brokers.keys() == original.brokers.keys()
+        memo = {id(original): self}
+        vars(self).update({name: deepcopy(getattr(original, name), memo) for name in _ON_VOLUMES})
+        return memo
 
     def back_up_metadata(self):
         """Only while all replicas are in sync."""

@@ -71,8 +71,8 @@ class ApplicationSites(Sites):
         assert site.region.edit(ARCHIVE, {"topics": {"connectOffsets": [CONNECT_OFFSETS]}}), site.region.notices[-1]
         assert site.region.apply(*BILLING_OBJECT, group), site.region.notices[-1]
 
-    def _add_site(self, region):
-        site = super()._add_site(region)
+    def _add_site(self, region, brokers=None):
+        site = super()._add_site(region, brokers)
         site.kafka.rolls_every_batch = False
         site.kafka.static_config.update(self._chance.choice(_DEFAULTS))
         return site

@@ -2,6 +2,7 @@
 
 import math
 from collections import defaultdict
+from copy import deepcopy
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -94,6 +95,15 @@ class KafkaHistory:
     def follow(self, kafka):
         """Record what happens in a Kafka that has no topics yet."""
         kafka.after_change = partial(self._note, kafka)
+
+    def note_clone(self, clone, original, memo):
+        """Give a clone of a Kafka's volumes the same past. ``topics`` keeps those of the original, until `prefer`."""
+        for table in (self._newest, self._undecided):
+            table.update({(clone, key): deepcopy(one, memo) for (of, key), one in table.items() if of is original})
+
+    def prefer(self, kafka):
+        """Let ``topics`` have this Kafka's topic for each id that it shares with a clone."""
+        self.topics.update({self.find(kafka, name).topic.id: self.find(kafka, name) for name in kafka.topics})
 
     def find(self, kafka, name):
         """The last topic of this name in a Kafka, or None."""

@@ -15,14 +15,20 @@
 ``obstacles.py``   lasting problems that a standby has to survive, and that may block a promotion
 ``requests.py``    Git reverts, deadlines, and the primary's list of standbys
 ``backups.py``     restores of Kubernetes, and clusters that are emptied and used again
+``clones.py``      epilogues with a clone of the standby's volumes
+``agreement.py``   epilogues in which an entry of the agreement is damaged, or arrives late
+``last_copies.py`` epilogues in which topics only seem to be deleted, or a standby opens without its bucket
 =================  ============================================================================================
 """
 
+from tests.simulation.subjects.standby.agreement import AgreementFaults
 from tests.simulation.subjects.standby.changes import PrimaryChanges
 from tests.simulation.subjects.standby.clients import MovingClients
+from tests.simulation.subjects.standby.clones import StandbyClones
 from tests.simulation.subjects.standby.damage import StandbyDamage
 from tests.simulation.subjects.standby.following import Following
 from tests.simulation.subjects.standby.guarantees import StandbyGuarantees
+from tests.simulation.subjects.standby.last_copies import StandbyCopies
 from tests.simulation.subjects.standby.obstacles import PromotionObstacles
 from tests.simulation.subjects.standby.outages import SiteOutages
 from tests.simulation.subjects.standby.promotions import Promotions
@@ -42,4 +48,7 @@ STANDBY = (
     VisitingClusters,
     PromotionObstacles,
     StandbyRequests,
+    StandbyClones,
+    AgreementFaults,
+    StandbyCopies,
 )

@@ -39,12 +39,16 @@ def remove_and_revert(site, simulation):
 
 def empty_site(site, *, keeps_own_topics):
     """Remove all objects, and the clients' data in an external Kafka cluster. The user may overlook Sluice's topics."""
-    kafka, region = site.kafka, site.region
     site.stop_operator()
     site.stop_pods()
     restore_kubernetes(site, site.blank, with_statuses=True)
-    region.manifests.clear()
+    site.region.manifests.clear()
     site.heal()
+    empty_kafka(site.kafka, keeps_own_topics=keeps_own_topics)
+
+
+def empty_kafka(kafka, *, keeps_own_topics):
+    """Leave the cluster's id, and the operator's own login."""
 
     def choose(names):
         return [name for name in names if not name.startswith(("__", "sluice") if keeps_own_topics else "__")]

@@ -141,8 +141,7 @@ class PrimaryChanges(Subject):
         primary.region.apply(*user, USER_SPEC)
         sites.await_ready(primary, user)
         leaked = primary.read_credentials(user)
-        metadata = {part: leaked.secret["metadata"][part] for part in ("namespace", "name", "labels", "annotations")}
-        other.kubernetes.put(leaked.secret | {"metadata": metadata})
+        sites.standby.copy_secret(leaked.secret)
         other.apply(*user, USER_SPEC)
         self.simulation.wait(2)
         primary.region.annotate(user, {REVOKE: "1 leaked"})

@@ -40,7 +40,7 @@ class PromotionObstacles(Subject):
     @action(0.7, when=_is_external, mode=_MODES, name=(None, LEDGER, CUSTOMERS), days=(0, 0, KEEP_DAYS + 1))
     def hide_topics(self, mode, name=None, days=0):
         """Sluice's user loses its ACL for one of the primary's topics, or for all of them."""
-        self._try_promotion(mode, self._take_acls_away(name, days))
+        self.try_promotion(mode, self._take_acls_away(name, days))
 
     @action(0.7, when=has_time, mode=_MODES, cause=("hold", "hold", "Erasure"))
     def lose_packs(self, mode, cause):
@@ -51,27 +51,27 @@ class PromotionObstacles(Subject):
         topic = self._sites.primary.kafka.topics.get(CUSTOMERS)
         if topic is None or topic.setting("cleanup.policy") != "compact":
             simulation.changes.create_topic(name=CUSTOMERS, partitions=1, is_compacted=True, then=0)
-        self._try_promotion(mode, self._lose_next_packs(cause))
+        self.try_promotion(mode, self._lose_next_packs(cause))
 
     @action(0.5, when=has_time, mode=_MODES)
     def move_standby_out_of_residency(self, mode):
-        self._try_promotion(mode, self._restrict_ledger())
+        self.try_promotion(mode, self._restrict_ledger())
 
     @action(0.5, when=has_time)
     def let_brokers_report_metrics(self):
         """No ACL stops the brokers, which write to a topic that the Archive selects."""
-        self._try_promotion("Switchover", self._write_metrics())
+        self.try_promotion("Switchover", self._write_metrics())
 
     @action(0.5, when=_has_topic, name=(ORDERS, CUSTOMERS), mode=(*_MODES, "Failover"))
     def lose_leader_on_standby(self, name, mode):
         """If that blocks a failover, the user gives the topic up."""
-        self._try_promotion(mode, self._take_partition_offline(name), give_up=name if mode == "Failover" else None)
+        self.try_promotion(mode, self._take_partition_offline(name), give_up=name if mode == "Failover" else None)
 
     @action(0.5, when=lambda obstacles, **_: HAS_LIST and has_time(obstacles), mode=_MODES, is_empty=(False, True))
     def leave_standby_unlisted(self, mode, is_empty):
-        self._try_promotion(mode, self._list_others([] if is_empty else ["0123456789"]))
+        self.try_promotion(mode, self._list_others([] if is_empty else ["0123456789"]))
 
-    def _try_promotion(self, mode, obstacle, give_up=None):
+    def try_promotion(self, mode, obstacle, give_up=None):
         """The user requests the promotion, whatever ``standby show`` reports, and withdraws it if it is blocked."""
         simulation, sites, promotions = self.simulation, self._sites, self.simulation.promotions
         simulation.following.catch_up(then=0)

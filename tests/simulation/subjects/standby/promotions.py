@@ -451,6 +451,7 @@ class Promotions(Subject):
                 "a previous primary says that it can't take its archive back",
                 lambda: "allowTakeoverFrom" in primary.handover["message"],
             )
+            self._check_refused_take_back()
             return
         self._is_taken_back = True
         sites.expect("a primary that takes its archive back opens", lambda: primary.region.is_ready(CLUSTER))
@@ -458,6 +459,23 @@ class Promotions(Subject):
         if _UNARCHIVED in primary.kafka.topics:
             primary.kafka.delete_topic(_UNARCHIVED)
         self._is_taken_back, sites.primary, sites.standby = False, standby, primary
+
+    def _check_refused_take_back(self):
+        sites, primary, created = self._sites, self._sites.primary, []
+
+        def note_creation(site, name):
+            if site is primary and not name.startswith("handovers/"):
+                created.append(name)
+
+        def has_returned():
+            is_open = primary.kind != "unclosable" and primary.allows("Write")
+            return is_open or created or primary.region.is_ready(CLUSTER)
+
+        sites.after_creation.append(note_creation)
+        if sites.wait_until(has_returned, _STATUS_SECONDS):
+            details = f"it has created {created}\n# {sites.describe()}"
+            self.simulation.violate("a previous primary that can't take its archive back remains closed", details)
+        sites.after_creation.remove(note_creation)
 
     def _restore_after_promotion(self, sequel, backups):
         sites, standby = self._sites, self._sites.standby

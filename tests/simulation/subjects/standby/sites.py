@@ -123,6 +123,10 @@ class Site:
         metadata = {"namespace": CLUSTER.namespace, "name": name}
         self.region.kubernetes.put({"kind": "Secret", "metadata": metadata, "data": encode_values(texts), **fields})
 
+    def copy_secret(self, secret):
+        metadata = {part: secret["metadata"][part] for part in ("namespace", "name", "labels", "annotations")}
+        self.region.kubernetes.put(secret | {"metadata": metadata})
+
     def read_credentials(self, user):
         return Credentials.read(user, None, self.region.get(to_secret_key(user)))
 
@@ -240,10 +244,17 @@ class Sites(Subject):
         source = {"archive": {"name": ARCHIVE.name}, "follow": True, "parallelism": self._chance.choice((1, 1, 2))}
         self.standby.apply_manifests(restoreFrom=source | fields)
 
-    def add_visitor(self, purpose, *, on_copy=False, **fields):
-        """A further cluster with the same names, which restores from the archive or from a copy of its bucket."""
-        self.visitors.append(site := self._add_region())
+    def add_visitor(self, purpose, *, on_copy=False, is_clone=False, **fields):
+        """A further cluster with the same names, which restores from the archive or from a copy of its bucket.
+
+        If it ``is_clone``, it starts with copies of the standby's volumes, and of the Secret of its User.
+        """
+        original = self.standby.kafka if is_clone else None
+        self.visitors.append(site := self._add_region(original and len(original.brokers)))
         site.purpose = purpose
+        if original:
+            self.history.note_clone(site.kafka, original, site.kafka.clone_volumes(original))
+            site.copy_secret(self.standby.read_credentials(APP).secret)
         if on_copy:
             objects = {name: list(versions) for name, versions in self._bucket.objects.items()}
             site.copy = replace(site.bucket, url="s3://copy/archive", objects=objects, after_write=None)
@@ -318,13 +329,13 @@ class Sites(Subject):
         """The Archive's status follows the commits, and the writer gets new keys and credentials."""
         return getattr(write, "key", ("",))[0] == "Archive" or "archive" in str(write)
 
-    def _add_region(self):
+    def _add_region(self, brokers=None):
         label = next(self._labels)
-        return self._add_site(self.simulation.add_region(f"{label}.example:9092", label))
+        return self._add_site(self.simulation.add_region(f"{label}.example:9092", label), brokers)
 
-    def _add_site(self, region):
+    def _add_site(self, region, brokers=None):
         bucket = replace(self._bucket, before=self._receive)
-        brokers = self._chance.choice(self.broker_counts)
+        brokers = brokers or self._chance.choice(self.broker_counts)
         site = self._by_label[region.label] = Site(region, next(self._kinds), bucket, brokers)
         self.history.follow(site.kafka)
         site.kafka.after_change = partial(self._note_change, site, site.kafka.after_change)

@@ -29,11 +29,11 @@ class VisitingClusters(Subject):
         site = sites.add_visitor("a cluster that was promoted on a copy of the bucket", on_copy=True, follow=True)
         self.simulation.following.await_start(site)
         site.may_open = True
-        self._request(site, "Failover")
+        self.request(site, "Failover")
         sites.expect("a failover can be rehearsed on a copy", lambda: site.restore.get("phase") == "Completed")
         sites.await_ready(site, ARCHIVE)
         if afterwards == "real bucket":
-            self._return_to_real_bucket(site)
+            self.return_to_real_bucket(site)
         else:
             source = site.region.manifests[CLUSTER]["spec"]["restoreFrom"]
             empty_site(site, keeps_own_topics=afterwards == "own topics left")
@@ -41,7 +41,7 @@ class VisitingClusters(Subject):
             site.region.start_operator()
             site.apply_manifests(restoreFrom=source)
             self.simulation.following.await_start(site)
-        self._end_episode(site)
+        self.end_episode(site)
 
     @action(0.7, when=has_time, is_primary_down=(False, True, True))
     def restore_for_staging(self, is_primary_down):
@@ -52,7 +52,7 @@ class VisitingClusters(Subject):
         site.may_open = True
         sites.expect("a restore ends", lambda: follow_advice(site) or site.restore.get("phase") == "Completed")
         simulation.skip(_SILENCE_SECONDS, looks=1)
-        self._end_episode(site)
+        self.end_episode(site)
 
     @action(0.7, when=has_time, approvals=(0, 1), is_behind=(False, True))
     def open_second_standby(self, approvals, is_behind):
@@ -81,15 +81,15 @@ class VisitingClusters(Subject):
             breaches += [*partition.find_wrong_copies(), *partition.find_erased(simulation.changes.hidden)]
         for check, details in breaches:
             simulation.violate("a standby without restoreFrom opens as in a failover", f"{check}: {details}")
-        self._end_episode(site)
+        self.end_episode(site)
 
     @action(0.4, when=lambda visitors: HAS_LIST and has_time(visitors))
     def request_for_unlisted_standby(self):
         """The primary has chosen its standby, and somebody requests a switchover to another one."""
         begin_episode(self.simulation)
         self.simulation.requests.list_standby(is_listed=True, then=0)
-        self._request(site := self.add_standby(), "Switchover")
-        self._end_episode(site)
+        self.request(site := self.add_standby(), "Switchover")
+        self.end_episode(site)
 
     def add_standby(self):
         self.simulation.outages.heal()
@@ -105,11 +105,11 @@ class VisitingClusters(Subject):
                 self.simulation.violate(POSSIBLE, f"a {mode} after another promotion\n# {self._sites.describe()}")
         self._sites.tear_down(site)
 
-    def _request(self, site, mode):
+    def request(self, site, mode):
         request = {"mode": mode, "standbyId": site.status["id"], "reason": "a rehearsal"}
         site.region.edit(CLUSTER, {"restoreFrom": {"promote": request}})
 
-    def _return_to_real_bucket(self, site):
+    def return_to_real_bucket(self, site):
         """Git puts the real URL back. The Archive reports that as damage, so the user creates it again."""
         region = site.region
         region.edit(ARCHIVE, {"storage": {"url": site.bucket.url}})
@@ -118,7 +118,7 @@ class VisitingClusters(Subject):
         self._sites.expect("an Archive can be deleted", lambda: region.get(ARCHIVE) is None)
         region.edit(ARCHIVE, {"storage": {"url": site.bucket.url}})
 
-    def _end_episode(self, site):
+    def end_episode(self, site):
         self.simulation.wait(_REACTION_SECONDS)
         self._sites.tear_down(site)
         self.simulation.outages.heal()
