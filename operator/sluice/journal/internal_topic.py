@@ -262,12 +262,15 @@ class InternalTopic:
         """Read the whole topic, and return the (key, value) records that are ``wanted``, in order."""
         return [record async for record in self.records() if wanted(*record)]
 
-    async def records(self, cursor: InternalTopicCursor | None = None) -> AsyncGenerator[KeyAndValue]:
+    async def records(
+        self, cursor: InternalTopicCursor | None = None, *, is_expected: bool = False
+    ) -> AsyncGenerator[KeyAndValue]:
         """Yield the key and value of every record that the topic has now, in order; nothing if it doesn't exist.
 
         The workers of restores and standbys write in transactions. Aborted records are left out, and the read stops
         before an open transaction. With a ``cursor``, the read continues after the previous one, unless the topic was
-        created again or has become shorter.
+        created again or has become shorter. A topic that ``is_expected`` counts as deleted only if the controller
+        agrees, because a broker's metadata can be incomplete.
 
         The topic can be larger than memory, so only one Fetch response is kept at a time, and other tasks run in
         between. A caller that may stop early uses `contextlib.aclosing`, which closes the connections.
@@ -277,6 +280,8 @@ class InternalTopic:
         """
         topics = await self._admin.describe_topics([self.name])
         if self.name not in topics:
+            if is_expected:
+                await self._require_deleted()
             return
         await require_support(self._admin, OWN_TOPICS, topics.values())
         topic_id, clock = topics[self.name].id, asyncio.get_running_loop().time
@@ -316,6 +321,14 @@ class InternalTopic:
             raise to_kafka_error(error, f"reading {self.name}") from error
         if cursor is not None:
             cursor.topic_id, cursor.offset = topic_id, end
+
+    async def _require_deleted(self) -> None:
+        trial = NewTopic(self.name, 1, 1, ())
+        error = (await self._admin.create_topics([trial], validate_only=True)).get(self.name)
+        if error is not None and error.code == "TOPIC_ALREADY_EXISTS":
+            raise KafkaUnreachableError(f"topic {self.name} exists, but the brokers don't report it yet")
+        if error is not None and not isinstance(error, KafkaRefusedError):
+            raise error
 
 
 def compact_json(value: Mapping[str, Any]) -> str:

@@ -23,10 +23,10 @@ class StandbyRecords:
     def __init__(self, admin: KafkaAdmin, fence: Callable[[], None]) -> None:
         self._topic = open_record_topic(admin, fence, _SMALL_SEGMENTS)
 
-    async def read(self) -> StandbyRecord | None:
+    async def read(self, *, is_expected: bool = False) -> StandbyRecord | None:
         """The newest version; None if this Kafka cluster has never been a standby. Raises `KafkaError`."""
         newest = None
-        async for key, value in self._topic.records():
+        async for key, value in self._topic.records(is_expected=is_expected):
             if key == STANDBY_KEY:
                 newest = value
         return _RECORD.validate_json(zlib.decompress(newest)) if newest else None

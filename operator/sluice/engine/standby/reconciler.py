@@ -13,7 +13,7 @@ from typing import Final
 
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
-from sluice.api.restore import RestoreStatus
+from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import StandbyState
 from sluice.archive.errors import ArchiveError
 from sluice.engine.restore.disks import check_room_left
@@ -118,7 +118,10 @@ class Standbys:
 
     async def read_record(self, current: RestorePass) -> bool:
         """Read the record from Kafka, and return whether there is one."""
-        key, record = current.cluster.key, await StandbyRecords(current.admin, self._context.fence).read()
+        key, shown = current.cluster.key, current.cluster.status.restore
+        # Without a record, a running restore or standby would start again, or would open without its checks.
+        is_expected = shown is not None and (shown.standby is not None or shown.phase is RestorePhase.RUNNING)
+        record = await StandbyRecords(current.admin, self._context.fence).read(is_expected=is_expected)
         known = self._known.get(key)
         if record is not None and known is None:
             topic_ids = {name: topic.target_id for name, topic in record.topics.items()}

@@ -31,7 +31,7 @@ from sluice.journal import audit
 from sluice.journal.replay_positions import reset_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
-from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
 from sluice.plan.archive.application_topics import list_state_topics
 from sluice.plan.archive.commits import ArchiveCommit, TopicAtPoint
 from sluice.plan.erasure.compaction_settings import undo_erasure_settings
@@ -75,8 +75,9 @@ async def follow_topics(
     await step.read_positions()
     if step.positions.keys() != step.record.fills.keys():  # the coordinator may still be loading
         await step.read_positions(require_stable=True)
-    found = await step.current.admin.describe_topics([OFFSET_MAP_TOPIC, *step.record.topics])
-    await _require_deleted(step.current.admin, step.record.topics.keys() - found.keys())
+    found = await step.current.admin.describe_topics([OFFSET_MAP_TOPIC, RECORD_TOPIC, *step.record.topics])
+    await _require_deleted(step.current.admin, {RECORD_TOPIC, *step.record.topics} - found.keys())
+    found.pop(RECORD_TOPIC, None)  # no promotion is possible without it, so the status has to report that
     await _ensure_map_topic(step, found.pop(OFFSET_MAP_TOPIC, None))
     await _note_changes(step, newest, wanted)
     await remove_erased_keys(step, newest, found)

@@ -6,6 +6,7 @@ from contextlib import suppress
 import pytest
 
 from sluice.archive.chain import commit_name
+from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, REQUESTED_BY
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.standby.handover import PrimaryReport
@@ -109,6 +110,21 @@ async def test_a_standby_keeps_following_until_its_opening_is_approved(world):
     assert (await advance(world))["phase"] == "Abandoned"
     assert world.facts.count("Approved") == 1
     await check_primary_untouched(world)
+
+
+@story
+async def test_a_record_that_the_brokers_fail_to_report_does_not_open_the_standby_without_its_approvals(world):
+    await start_guarded_standby(world)
+    world.kafka.hidden_topics.add(RECORD_TOPIC)
+    assert f"brokers to report topic {RECORD_TOPIC}" in (await advance(world, 1, workers=False))["message"]
+    assert "failoverBlockers" in read_standby(world)
+    set_restore_from(world, None)
+    await restart_operator(world)
+
+    assert f"topic {RECORD_TOPIC} exists" in (await advance(world, 2, workers=False))["message"]
+
+    world.kafka.hidden_topics.clear()
+    assert (await advance(world, 2))["phase"] == "AwaitingApproval"
 
 
 @story
