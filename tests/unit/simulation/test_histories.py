@@ -71,6 +71,22 @@ def test_a_history_that_fails_is_shrunk_to_the_acts_that_it_needs(monkeypatch):
     assert repeat("fuse", 1, shrunk.acts).violation.check == "nothing explodes"
 
 
+class _Encore(Subject):
+    name = "encore"
+
+    @action(is_epilogue=True, times=range(100))
+    def bow(self, times):
+        """It only has to be drawn."""
+
+
+@pytest.mark.parametrize(("seed", "added"), [(7, []), (8, ["bow"])])
+def test_an_epilogue_ends_some_histories_and_changes_no_other_act(monkeypatch, seed, added):
+    monkeypatch.setitem(THEMES, "plain", COMMON)
+    monkeypatch.setitem(THEMES, "encore", (*COMMON, _Encore))
+    plain, extended = (draw(theme, seed, 5).acts for theme in ("plain", "encore"))
+    assert (extended[:5], [act.name for act in extended[5:]]) == (plain, added)
+
+
 def test_checks_import_none_of_the_decisions_that_they_judge():
     files = sorted((ROOT / "tests" / "simulation" / "subjects").rglob("*.py"))
     nodes = [node for file in files for node in ast.walk(ast.parse(file.read_text()))]

@@ -52,6 +52,13 @@ def test_two_external_clusters_take_turns_as_the_primary(simulation):
     assert simulation.sites.list_both() == sites
 
 
+def test_a_previous_primary_remains_closed_if_it_may_not_take_its_archive_back_after_a_move_back(simulation):
+    first, second = simulation.sites.list_both()
+    simulation.promotions.switch_over(sequel="cluster reused")
+    simulation.promotions.switch_over(sequel="archive taken back")
+    assert (simulation.sites.primary is first, second.allows("Write")) == (True, False)
+
+
 def test_a_switchover_outlasts_restores_of_the_standbys_kubernetes_cluster(simulation):
     standby = simulation.sites.standby
     simulation.following.catch_up()

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.standby.backups import empty_kafka
+from tests.simulation.subjects.standby.backups import empty_kafka, remove_and_revert
 from tests.simulation.subjects.standby.clients import GROUPS
 from tests.simulation.subjects.standby.comparison import ClusterComparison, is_present, read_number
 from tests.simulation.subjects.standby.promotions import begin_episode
@@ -59,7 +59,7 @@ class StandbyCopies(Subject):
         1.5,
         is_epilogue=True,
         name=(LEDGER, LEDGER, None, *_OWN_TOPICS),
-        mode=("Switchover", "Failover"),
+        mode=("Switchover", "Failover", "unapproved opening"),
         restarts=(False, True),
     )
     def omit_from_metadata(self, name, mode, restarts=False):
@@ -67,7 +67,15 @@ class StandbyCopies(Subject):
         simulation, standby = self.simulation, begin_episode(self.simulation).standby
         names = [name] if name else [*standby.list_topics(), *_OWN_TOPICS]
         copies, standby_id = {one: standby.kafka.topics[one] for one in names}, standby.status["id"]
-        simulation.obstacles.try_promotion(mode, self._omit(copies, restarts))
+        if mode == "unapproved opening":
+            standby.region.edit(CLUSTER, {"replayPolicy": {"approvals": 1}})
+            with self._omit(copies, restarts):
+                remove_and_revert(standby, simulation)
+            standby.region.edit(CLUSTER, {"replayPolicy": None})
+            simulation.outages.note_repair()
+            simulation.following.catch_up(then=0)
+        else:
+            simulation.obstacles.try_promotion(mode, self._omit(copies, restarts))
         if standby.status["id"] != standby_id:
             simulation.violate(_UNREPORTED, f"the standby has a new id\n# {self._sites.describe()}")
         if standby is self._sites.standby and not self._sites.has_small_map:
