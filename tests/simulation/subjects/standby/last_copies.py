@@ -76,7 +76,7 @@ class StandbyCopies(Subject):
             simulation.following.catch_up(then=0)
         else:
             simulation.obstacles.try_promotion(mode, self._omit(copies, restarts))
-        if standby.status["id"] != standby_id:
+        if standby.status.get("id") != standby_id:
             simulation.violate(_UNREPORTED, f"the standby has a new id\n# {self._sites.describe()}")
         if standby is self._sites.standby and not self._sites.has_small_map:
             self._check_undeleted(copies)

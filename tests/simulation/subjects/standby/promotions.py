@@ -449,7 +449,7 @@ class Promotions(Subject):
         if (standby.kafka.cluster_id, primary.kafka.cluster_id) in self._moves:  # the manual: not after a move back
             sites.expect(
                 "a previous primary says that it can't take its archive back",
-                lambda: "allowTakeoverFrom" in primary.handover["message"],
+                lambda: "allowTakeoverFrom" in primary.handover.get("message", ""),
             )
             self._check_refused_take_back()
             return

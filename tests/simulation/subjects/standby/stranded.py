@@ -90,7 +90,8 @@ def _is_superseded(written, target, index):
 def create_missing_partitions(primary, standby):
     for old in map(primary.kafka.find_topic, primary.list_topics()):
         if (new := standby.kafka.topics.get(old.name)) is None:
-            standby.kafka.create_topic(old.name, len(old.partitions), old.config)
+            config = {key: value for key, value in old.config.items() if value}  # not the empty policy of a hold
+            standby.kafka.create_topic(old.name, len(old.partitions), config)
         elif len(new.partitions) < len(old.partitions):
             standby.kafka.add_partitions(old.name, len(old.partitions))
 
