@@ -16,6 +16,7 @@ from sluice.api.base import (
     Status,
     cel,
     omit_default,
+    pattern_message,
     rules,
 )
 from sluice.api.broker_config import OWNED_MESSAGE, RETENTION_DEFAULTS, owned_message_expression, owned_rule
@@ -73,7 +74,22 @@ class NetworkPolicy(Model):
     )
     client_peers: list[NetworkPolicyPeer] = Field(
         default_factory=list,
-        description="NetworkPolicyPeers that may connect to the listeners. If the list is empty, any peer may connect.",
+        description="NetworkPolicyPeers that may connect to listeners that have no `clientPeers` of their own. If the "
+        "list is empty, any peer may connect.",
+    )
+
+
+class BootstrapService(Model):
+    """A further Service through which clients inside Kubernetes find the brokers."""
+
+    name: str = Field(
+        max_length=63,
+        pattern=r"^[a-z]([a-z0-9-]*[a-z0-9])?$",
+        json_schema_extra=pattern_message(
+            "the name of a Service must start with a letter, and contain only lower-case letters, digits and -: "
+            "remove the namespace and the port"
+        ),
+        description="Name of the Service, in the cluster's namespace.",
     )
 
 
@@ -113,7 +129,7 @@ class MessagingClusterSpec(Model):
             "Sluice doesn't set the log levels of an external cluster: remove logging",
         ),
         cel(
-            "!has(self.external) || self.listeners.all(l, l.name == 'tls' && l.port == 9093 && l.type == 'ClusterIP' && l.authentication == 'TLS')",
+            "!has(self.external) || self.listeners.all(l, l.name == 'tls' && l.port == 9093 && l.type == 'ClusterIP' && l.authentication == 'TLS' && !has(l.clientPeers))",
             "an external cluster has its own listeners: remove listeners, and set the cluster's addresses in "
             "external.bootstrapServers",
         ),
@@ -162,6 +178,25 @@ class MessagingClusterSpec(Model):
             "has(self.keys) || self.listeners.all(l, !has(l.certificate))",
             "a custom listener certificate requires spec.keys, which lets brokers reload certificates: add keys: {} "
             "to the spec",
+        ),
+        cel(
+            "has(self.keys) || has(self.external) || self.listeners.all(l, l.authentication != 'None')",
+            "a listener without authentication requires spec.keys, which loads Sluice's authentication classes into "
+            "the brokers: add keys: {} to the spec",
+        ),
+        cel(
+            "self.networkPolicy.enabled || self.listeners.all(l, !has(l.clientPeers))",
+            "a listener's clientPeers have no effect without NetworkPolicies: remove clientPeers, or remove "
+            "networkPolicy.enabled: false",
+        ),
+        cel(
+            "!has(self.external) || !has(self.bootstrapServices)",
+            "Sluice creates no Services for an external cluster: remove bootstrapServices",
+        ),
+        cel(
+            "!has(self.bootstrapServices) || size(self.bootstrapServices) == 0 || self.listeners.exists(l, l.type == 'ClusterIP')",
+            "bootstrapServices lead to the ClusterIP listeners, and the cluster has none: add one, or remove "
+            "bootstrapServices",
         ),
         *CLUSTER_RULES,
     )
@@ -228,6 +263,13 @@ class MessagingClusterSpec(Model):
         min_length=1,
         max_length=10,
         description="Listeners to which clients connect.",
+        json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
+    )
+    bootstrap_services: list[BootstrapService] = Field(
+        default_factory=list,
+        max_length=10,
+        description="Further Services through which clients find the brokers, such as `my-cluster-kafka-bootstrap`. "
+        "Each has the ports of all `ClusterIP` listeners, and the brokers' certificates include its name.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
     )
     template: PodTemplate = Field(
@@ -351,6 +393,12 @@ class ListenerStatus(Model):
     name: str = Field(description="Name of the listener.")
     bootstrap_servers: str = Field(description="Value for `bootstrap.servers`.")
     authentication: str | None = Field(default=None, description="How clients authenticate at the listener.")
+    tls: bool | None = Field(
+        default=None, description="Whether connections are encrypted. Not set for an external cluster."
+    )
+    user: str | None = Field(
+        default=None, description="On a listener without authentication: the User that every connection acts as."
+    )
 
 
 class MessagingClusterStatus(Status):

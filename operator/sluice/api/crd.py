@@ -149,17 +149,27 @@ def _structural(node: Mapping[str, Any], definitions: Mapping[str, Any], path: s
     if "description" in schema:
         schema["description"] = schema["description"].replace("``", "`").replace("\n", " ")
     if schema["type"] == "array":
+        if "default" in schema:
+            item_schema = _resolve_references(schema["items"], definitions, path)
+            schema["default"] = [_without_unwritten(item, item_schema) for item in schema["default"]]
         schema["items"] = _structural(schema["items"], definitions, f"{path}[]")
     if isinstance(schema.get("additionalProperties"), Mapping):
         schema["additionalProperties"] = _structural(schema["additionalProperties"], definitions, f"{path}.*")
     if "properties" in schema:
-        if isinstance(whole := schema.get("default"), Mapping):
-            unwritten = {name for name, value in schema["properties"].items() if UNWRITTEN in value}
-            schema["default"] = {name: value for name, value in whole.items() if name not in unwritten}
+        if "default" in schema:
+            schema["default"] = _without_unwritten(schema["default"], schema)
         schema["properties"] = {
             name: _property(value, definitions, f"{path}.{name}") for name, value in schema["properties"].items()
         }
     return schema
+
+
+def _without_unwritten(default: Any, schema: Schema) -> Any:
+    """The default of an object without the fields whose own defaults stay out of the CRD."""
+    if not isinstance(default, Mapping):
+        return default
+    unwritten = {name for name, value in schema.get("properties", {}).items() if UNWRITTEN in value}
+    return {name: value for name, value in default.items() if name not in unwritten}
 
 
 def _property(node: Mapping[str, Any], definitions: Mapping[str, Any], path: str) -> Schema:

@@ -9,6 +9,7 @@ from pydantic import Field
 
 from sluice.api.base import Model, cel, omit_default, pattern_message, rules
 from sluice.api.company_pki import ListenerCertificate
+from sluice.api.kubernetes import NetworkPolicyPeer
 from sluice.api.tokens import Oidc
 from sluice.api.user import AuthenticationType
 
@@ -102,7 +103,7 @@ class TlsRoute(Model):
 
 
 class Listener(Model):
-    """An address at which clients reach the brokers; always encrypted."""
+    """An address at which clients reach the brokers."""
 
     model_config = rules(
         cel(
@@ -138,6 +139,39 @@ class Listener(Model):
             "self.type != 'LoadBalancer' || oldSelf.type != 'LoadBalancer' || (has(self.loadBalancerClass) == has(oldSelf.loadBalancerClass) && (!has(self.loadBalancerClass) || self.loadBalancerClass == oldSelf.loadBalancerClass))",
             "loadBalancerClass can't be changed: Kubernetes only reads it when it creates a load balancer. Add another listener with the new class",
         ),
+        cel(
+            "!has(self.tls) || self.tls || self.authentication in ['SCRAM-SHA-512', 'None']",
+            "certificates (the default authentication) and tokens require TLS: with tls: false, set authentication "
+            "to SCRAM-SHA-512 or None",
+        ),
+        cel(
+            "!has(self.tls) || self.tls || self.type != 'TLSRoute'",
+            "a Gateway routes by the host name in the TLS handshake: remove tls: false, or choose another type than "
+            "TLSRoute",
+        ),
+        cel(
+            "!has(self.tls) || self.tls || !has(self.certificate)",
+            "a listener without TLS shows no certificate: remove tls: false, or remove certificate",
+        ),
+        cel(
+            "self.authentication != 'None' || has(self.user)",
+            "a listener with authentication: None needs user: the name of a User with authentication: None, whose "
+            "ACLs and quotas apply to every connection",
+        ),
+        cel(
+            "self.authentication == 'None' || !has(self.user)",
+            "user requires authentication: None, because clients that authenticate have their own Users: remove user",
+        ),
+        cel(
+            "self.authentication != 'None' || self.type == 'ClusterIP' || (has(self.allowExternalAccess) && self.allowExternalAccess)",
+            "anyone outside Kubernetes who can reach this listener gets its User's access without authentication: "
+            "choose another authentication, or confirm this with allowExternalAccess: true",
+        ),
+        cel(
+            "!has(self.allowExternalAccess) || !self.allowExternalAccess || (self.authentication == 'None' && self.type != 'ClusterIP')",
+            "allowExternalAccess applies only to a listener with authentication: None whose type isn't ClusterIP: "
+            "remove allowExternalAccess",
+        ),
     )
 
     name: str = Field(
@@ -168,10 +202,40 @@ class Listener(Model):
         AuthenticationType.SCRAM_SHA_512,
         AuthenticationType.SERVICE_ACCOUNT,
         AuthenticationType.OIDC,
+        AuthenticationType.NONE,
     ] = Field(
         default=AuthenticationType.TLS,
-        description="How clients authenticate: with a certificate (mTLS), a password (SCRAM over TLS), or a token "
-        "from Kubernetes (`ServiceAccount`) or another issuer (`OIDC`). Tokens require `spec.keys`.",
+        description="How clients authenticate: with a certificate (mTLS), a password (SCRAM), a token from Kubernetes "
+        "(`ServiceAccount`) or another issuer (`OIDC`), or not at all (`None`, an open listener). Tokens and `None` "
+        "require `spec.keys`.",
+    )
+    tls: bool = Field(
+        default=True,
+        json_schema_extra=omit_default(),
+        description="Whether connections are encrypted. `false` requires the authentication `SCRAM-SHA-512` or `None`.",
+    )
+    user: str | None = Field(
+        default=None,
+        max_length=253,
+        pattern=r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$",
+        json_schema_extra=pattern_message(
+            "user has to be the name of a User object in the cluster's namespace, without a prefix such as User:"
+        ),
+        description="With `authentication: None`: the User whose ACLs and quotas apply to every connection. It must be "
+        "in the cluster's namespace, and have `authentication: None` too. The listener allows nothing while the User "
+        "is missing. Changing this field doesn't restart any nodes.",
+    )
+    allow_external_access: bool = Field(
+        default=False,
+        json_schema_extra=omit_default(),
+        description="Confirms that clients outside Kubernetes may connect without authentication. Required with "
+        "`authentication: None`, unless the type is `ClusterIP`.",
+    )
+    client_peers: list[NetworkPolicyPeer] | None = Field(
+        default=None,
+        min_length=1,
+        description="NetworkPolicyPeers that may connect to this listener. They replace `networkPolicy.clientPeers`, "
+        "which is the default.",
     )
     oidc: Oidc | None = Field(default=None, description="The issuer of the tokens, if `authentication` is `OIDC`.")
     advertised_host: str | None = Field(
@@ -234,3 +298,13 @@ class Listener(Model):
         description="A certificate from your own PKI, instead of one that Sluice signs. Requires `spec.keys`. Setting or "
         "renewing the certificate doesn't restart any nodes.",
     )
+
+    @property
+    def is_open(self) -> bool:
+        """Whether clients connect without authentication, with or without TLS."""
+        return self.authentication is AuthenticationType.NONE
+
+    @property
+    def uses_tls(self) -> bool:
+        """Whether connections are encrypted."""
+        return self.tls

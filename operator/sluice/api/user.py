@@ -8,7 +8,17 @@ from typing import Final
 from pydantic import Field
 
 from sluice.api.backpressure import BackpressureConsent, Slowed
-from sluice.api.base import ClusterReference, Model, SecretKeyReference, Status, Timestamp, cel, pattern_message, rules
+from sluice.api.base import (
+    ClusterReference,
+    Model,
+    SecretKeyReference,
+    Status,
+    Timestamp,
+    cel,
+    omit_default,
+    pattern_message,
+    rules,
+)
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, FormerLogin, Login, NextLogin, UserKeys
 from sluice.api.kind import CLUSTER_COLUMN, Kind, keep_cluster_rule, printer_column
 from sluice.api.restarts import MOST_WORKLOADS, Restart, RestartWindow, WorkloadName
@@ -26,6 +36,7 @@ class AuthenticationType(StrEnum):
     EXTERNAL = "External"
     SERVICE_ACCOUNT = "ServiceAccount"
     OIDC = "OIDC"
+    NONE = "None"
 
     @property
     def by_token(self) -> bool:
@@ -191,6 +202,24 @@ class UserSpec(Model):
             "!has(self.adoptIn) || (has(self.adoptExisting) && self.adoptExisting)",
             "adoptIn has no effect without adoptExisting: true: set both, or remove adoptIn",
         ),
+        cel(
+            "self.authentication != 'None' || !has(self.keys)",
+            "with authentication: None, the User has no credentials to rotate: remove spec.keys",
+        ),
+        cel(
+            "self.authentication != 'None' || !(has(self.secretName) || has(self.secretMountPath) || has(self.restartOnRotation))",
+            "with authentication: None, Sluice creates no Secret: remove secretName, secretMountPath and "
+            "restartOnRotation",
+        ),
+        cel(
+            "self.authentication != 'None' || !has(self.listener)",
+            "with authentication: None, the listener names the User: remove spec.listener, and set user on the "
+            "listener in the MessagingCluster",
+        ),
+        cel(
+            "!has(self.strimziKeys) || !self.strimziKeys || self.authentication in ['TLS', 'SCRAM-SHA-512']",
+            "strimziKeys requires authentication: TLS or SCRAM-SHA-512. Change authentication, or remove strimziKeys",
+        ),
     )
 
     cluster_ref: ClusterReference = Field(description="The cluster that the user connects to.")
@@ -210,7 +239,8 @@ class UserSpec(Model):
         description="How the user authenticates: a client certificate, a password (SCRAM), or a token from Kubernetes "
         "(`ServiceAccount`) or from another issuer (`OIDC`). Use `External` for credentials that are managed "
         "elsewhere. Sluice then manages only ACLs and quotas, creates no Secret, and doesn't change "
-        "passwords.",
+        "passwords. A User with `None` has no credentials and no Secret: its ACLs and quotas apply to every "
+        "connection on the listeners that name it in `user`.",
     )
     password_secret_ref: SecretKeyReference | None = Field(
         default=None,
@@ -289,6 +319,12 @@ class UserSpec(Model):
         ),
         description="Directory in which pods mount the Secret, such as `/etc/kafka-user`. If it is set, the Secret also "
         "contains client configurations that refer to the mounted files by path.",
+    )
+    strimzi_keys: bool = Field(
+        default=False,
+        json_schema_extra=omit_default(),
+        description="Whether the Secret also has the keys that Strimzi writes: `sasl.jaas.config` for a password, or "
+        "`user.p12` and `user.password` for a certificate.",
     )
     restart_on_rotation: list[WorkloadName] | None = Field(
         default=None,
