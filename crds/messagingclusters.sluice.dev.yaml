@@ -1306,7 +1306,7 @@ spec:
                   authentication: TLS
                 description: Listeners to which clients connect.
                 items:
-                  description: An address at which clients reach the brokers; always encrypted.
+                  description: An address at which clients reach the brokers.
                   properties:
                     name:
                       description: Name of the listener.
@@ -1338,14 +1338,114 @@ spec:
                       default: ClusterIP
                     authentication:
                       default: TLS
-                      description: 'How clients authenticate: with a certificate (mTLS), a password (SCRAM over TLS), or a
-                        token from Kubernetes (`ServiceAccount`) or another issuer (`OIDC`). Tokens require `spec.keys`.'
+                      description: 'How clients authenticate: with a certificate (mTLS), a password (SCRAM), a token from
+                        Kubernetes (`ServiceAccount`) or another issuer (`OIDC`), or not at all (`None`, an open listener).
+                        Tokens and `None` require `spec.keys`.'
                       enum:
                       - TLS
                       - SCRAM-SHA-512
                       - ServiceAccount
                       - OIDC
+                      - None
                       type: string
+                    tls:
+                      description: Whether connections are encrypted. `false` requires the authentication `SCRAM-SHA-512`
+                        or `None`.
+                      type: boolean
+                    user:
+                      maxLength: 253
+                      type: string
+                      description: 'With `authentication: None`: the User whose ACLs and quotas apply to every connection.
+                        It must be in the cluster''s namespace, and have `authentication: None` too. The listener allows nothing
+                        while the User is missing. Changing this field doesn''t restart any nodes.'
+                      x-kubernetes-validations:
+                      - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                        message: 'user has to be the name of a User object in the cluster''s namespace, without a prefix such
+                          as User:'
+                    allowExternalAccess:
+                      description: 'Confirms that clients outside Kubernetes may connect without authentication. Required
+                        with `authentication: None`, unless the type is `ClusterIP`.'
+                      type: boolean
+                    clientPeers:
+                      items:
+                        description: Pods or addresses that may connect.
+                        properties:
+                          podSelector:
+                            description: Pods that may connect. An empty selector matches all pods of the selected namespaces.
+                            properties:
+                              matchLabels:
+                                additionalProperties:
+                                  type: string
+                                description: Labels that an object must have, with exactly these values.
+                                type: object
+                              matchExpressions:
+                                description: Label selector requirements. An object must meet all of them.
+                                items:
+                                  description: A condition on one label.
+                                  properties:
+                                    key:
+                                      description: Label.
+                                      type: string
+                                    operator:
+                                      description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
+                                      type: string
+                                    values:
+                                      description: Values to compare with, if the operator is `In` or `NotIn`.
+                                      items:
+                                        type: string
+                                      type: array
+                                  required: *id012
+                                  type: object
+                                type: array
+                            type: object
+                          namespaceSelector:
+                            description: 'Namespaces whose pods may connect. An empty selector matches all namespaces. Default:
+                              the cluster''s namespace.'
+                            properties:
+                              matchLabels:
+                                additionalProperties:
+                                  type: string
+                                description: Labels that an object must have, with exactly these values.
+                                type: object
+                              matchExpressions:
+                                description: Label selector requirements. An object must meet all of them.
+                                items:
+                                  description: A condition on one label.
+                                  properties:
+                                    key:
+                                      description: Label.
+                                      type: string
+                                    operator:
+                                      description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
+                                      type: string
+                                    values:
+                                      description: Values to compare with, if the operator is `In` or `NotIn`.
+                                      items:
+                                        type: string
+                                      type: array
+                                  required: *id012
+                                  type: object
+                                type: array
+                            type: object
+                          ipBlock:
+                            description: IP addresses that may connect. Use this field instead of `podSelector` and `namespaceSelector`.
+                            properties:
+                              cidr:
+                                description: Range of IP addresses, such as `10.0.0.0/8`.
+                                type: string
+                              except:
+                                description: IP ranges to exclude from `cidr`.
+                                items:
+                                  type: string
+                                type: array
+                            required: &id034
+                            - cidr
+                            type: object
+                        type: object
+                      minItems: 1
+                      type: array
+                      description: NetworkPolicyPeers that may connect to this listener. They replace `networkPolicy.clientPeers`,
+                        which is the default.
                     oidc:
                       description: The issuer of the tokens, if `authentication` is `OIDC`.
                       properties:
@@ -1573,7 +1673,7 @@ spec:
                               minLength: 1
                               type: string
                               description: API group of an external issuer.
-                          required: &id034
+                          required: &id035
                           - name
                           type: object
                         duration:
@@ -1666,8 +1766,50 @@ spec:
                       Add another listener with the new class'
                     rule: self.type != 'LoadBalancer' || oldSelf.type != 'LoadBalancer' || (has(self.loadBalancerClass) ==
                       has(oldSelf.loadBalancerClass) && (!has(self.loadBalancerClass) || self.loadBalancerClass == oldSelf.loadBalancerClass))
+                  - message: 'certificates (the default authentication) and tokens require TLS: with tls: false, set authentication
+                      to SCRAM-SHA-512 or None'
+                    rule: '!has(self.tls) || self.tls || self.authentication in [''SCRAM-SHA-512'', ''None'']'
+                  - message: 'a Gateway routes by the host name in the TLS handshake: remove tls: false, or choose another
+                      type than TLSRoute'
+                    rule: '!has(self.tls) || self.tls || self.type != ''TLSRoute'''
+                  - message: 'a listener without TLS shows no certificate: remove tls: false, or remove certificate'
+                    rule: '!has(self.tls) || self.tls || !has(self.certificate)'
+                  - message: 'a listener with authentication: None needs user: the name of a User with authentication: None,
+                      whose ACLs and quotas apply to every connection'
+                    rule: self.authentication != 'None' || has(self.user)
+                  - message: 'only a listener without authentication names a User: set authentication: None, or remove user'
+                    rule: self.authentication == 'None' || !has(self.user)
+                  - message: 'anyone outside Kubernetes who can reach this listener gets its User''s access without authentication:
+                      choose another authentication, or confirm this with allowExternalAccess: true'
+                    rule: self.authentication != 'None' || self.type == 'ClusterIP' || (has(self.allowExternalAccess) && self.allowExternalAccess)
+                  - message: 'allowExternalAccess applies only to a listener with authentication: None whose type isn''t ClusterIP:
+                      remove allowExternalAccess'
+                    rule: '!has(self.allowExternalAccess) || !self.allowExternalAccess || (self.authentication == ''None''
+                      && self.type != ''ClusterIP'')'
                 maxItems: 10
                 minItems: 1
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+              bootstrapServices:
+                description: Further Services through which clients find the brokers, such as `my-cluster-kafka-bootstrap`.
+                  Each has the ports of all `ClusterIP` listeners, and the brokers' certificates include its name.
+                items:
+                  description: A further Service through which clients inside Kubernetes find the brokers.
+                  properties:
+                    name:
+                      description: Name of the Service, in the cluster's namespace.
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - rule: self.matches('^[a-z]([a-z0-9-]*[a-z0-9])?$')
+                        message: 'the name of a Service must start with a letter, and contain only lower-case letters, digits
+                          and -: remove the namespace and the port'
+                  required:
+                  - name
+                  type: object
+                maxItems: 10
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -2397,8 +2539,8 @@ spec:
                       and let clients reach the listeners.
                     type: boolean
                   clientPeers:
-                    description: NetworkPolicyPeers that may connect to the listeners. If the list is empty, any peer may
-                      connect.
+                    description: NetworkPolicyPeers that may connect to listeners that have no `clientPeers` of their own.
+                      If the list is empty, any peer may connect.
                     items:
                       description: Pods or addresses that may connect.
                       properties:
@@ -2470,8 +2612,7 @@ spec:
                               items:
                                 type: string
                               type: array
-                          required:
-                          - cidr
+                          required: *id034
                           type: object
                       type: object
                     type: array
@@ -3319,7 +3460,7 @@ spec:
                             minLength: 1
                             type: string
                             description: API group of an external issuer.
-                        required: *id034
+                        required: *id035
                         type: object
                       duration:
                         maxLength: 32
@@ -3349,14 +3490,14 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-validations:
-                    - &id035
+                    - &id036
                       message: set either secretName (you provide the certificate) or issuerRef (cert-manager issues it)
                       rule: has(self.secretName) != has(self.issuerRef)
-                    - &id036
+                    - &id037
                       message: 'duration requires issuerRef, because Sluice doesn''t renew a certificate in your own Secret:
                         remove duration'
                       rule: '!has(self.duration) || has(self.issuerRef)'
-                    - &id037
+                    - &id038
                       message: duration has to be at least 1h, which is the shortest lifetime that cert-manager supports
                       rule: '!has(self.duration) || !self.duration.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                         || (self.duration.contains(''y'') ? int(self.duration.substring(0, self.duration.indexOf(''y'')))
@@ -3398,7 +3539,7 @@ spec:
                             minLength: 1
                             type: string
                             description: API group of an external issuer.
-                        required: *id034
+                        required: *id035
                         type: object
                       duration:
                         maxLength: 32
@@ -3428,9 +3569,9 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-validations:
-                    - *id035
                     - *id036
                     - *id037
+                    - *id038
                   users:
                     description: Defaults for `spec.keys` of the cluster's Users.
                     properties:
@@ -3734,7 +3875,7 @@ spec:
               rule: '!has(self.external) || !has(self.logging)'
             - message: 'an external cluster has its own listeners: remove listeners, and set the cluster''s addresses in external.bootstrapServers'
               rule: '!has(self.external) || self.listeners.all(l, l.name == ''tls'' && l.port == 9093 && l.type == ''ClusterIP''
-                && l.authentication == ''TLS'')'
+                && l.authentication == ''TLS'' && !has(l.clientPeers))'
             - message: 'Sluice doesn''t manage NetworkPolicies or volumes for an external cluster: remove networkPolicy and
                 deletionPolicy'
               rule: '!has(self.external) || (self.networkPolicy.enabled && !has(self.networkPolicy.clientPeers) && self.deletionPolicy
@@ -3770,6 +3911,17 @@ spec:
             - message: 'a custom listener certificate requires spec.keys, which lets brokers reload certificates: add keys:
                 {} to the spec'
               rule: has(self.keys) || self.listeners.all(l, !has(l.certificate))
+            - message: 'a listener without authentication requires spec.keys, which loads Sluice''s authentication classes
+                into the brokers: add keys: {} to the spec'
+              rule: has(self.keys) || has(self.external) || self.listeners.all(l, l.authentication != 'None')
+            - message: 'a listener''s clientPeers have no effect without NetworkPolicies: remove clientPeers, or remove networkPolicy.enabled:
+                false'
+              rule: self.networkPolicy.enabled || self.listeners.all(l, !has(l.clientPeers))
+            - message: 'Sluice creates no Services for an external cluster: remove bootstrapServices'
+              rule: '!has(self.external) || !has(self.bootstrapServices)'
+            - message: 'bootstrapServices lead to the ClusterIP listeners, and the cluster has none: add one, or remove bootstrapServices'
+              rule: '!has(self.bootstrapServices) || size(self.bootstrapServices) == 0 || self.listeners.exists(l, l.type
+                == ''ClusterIP'')'
             - message: 'a container in sidecars or initContainers uses the port of a listener, and all containers of a pod
                 share its ports: choose another port'
               rule: '!has(self.template) || ((!has(self.template.sidecars) || self.template.sidecars.all(c, !has(c.ports)
@@ -3978,6 +4130,12 @@ spec:
                     authentication:
                       type: string
                       description: How clients authenticate at the listener.
+                    tls:
+                      type: boolean
+                      description: '`false` if connections aren''t encrypted. Not set for listeners that use TLS.'
+                    user:
+                      type: string
+                      description: 'On a listener without authentication: the User that every connection acts as.'
                   required:
                   - name
                   - bootstrapServers

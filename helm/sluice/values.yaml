@@ -33,6 +33,10 @@ logLevel: INFO
 # certificates, which restarts the brokers of clusters without spec.keys.
 clusterDomain: cluster.local
 
+# Whether MessagingClusters may have listeners without authentication. With false, new ones are refused, and existing ones
+# immediately deny all requests of their clients.
+allowOpenListeners: true
+
 replays:
   # Seconds for which a certificate or password of a replay's workers is valid. Sluice renews it while the replay runs. At
   # least 60. With less than 300, workers may have to wait for renewed ones, which kubelets pass on after a minute or more.

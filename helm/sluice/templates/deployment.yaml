@@ -99,6 +99,11 @@ spec:
               value: {{ join "," (.Values.replays.approvingServiceAccounts | default list) | quote }}
             - name: SLUICE_CLOUD_IDENTITY_NAMESPACES
               value: {{ join "," ((.Values.cloudIdentity | default dict).namespaces | default list) | quote }}
+            {{- /* With --reuse-values, an upgrade from an older chart has no such value. */}}
+            {{- if eq (toString .Values.allowOpenListeners) "false" }}
+            - name: SLUICE_ALLOW_OPEN_LISTENERS
+              value: "false"
+            {{- end }}
             - name: SLUICE_METRICS_PORT
               value: {{ include "sluice.metricsPort" . | quote }}
             - name: SLUICE_WEBHOOK_PORT

@@ -53,6 +53,7 @@ from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, StrayDeletion
 from sluice.api.tenant import Tenant
 from sluice.api.topic import DeletionPolicy
 from sluice.api.upgrade import FINALIZE_ANNOTATION, FeatureChange, Upgrade, UpgradeStatus
+from sluice.api.user import AuthenticationType
 from sluice.versions import KAFKA_VERSIONS
 
 
@@ -394,11 +395,21 @@ class ListenerStatus(Model):
     bootstrap_servers: str = Field(description="Value for `bootstrap.servers`.")
     authentication: str | None = Field(default=None, description="How clients authenticate at the listener.")
     tls: bool | None = Field(
-        default=None, description="Whether connections are encrypted. Not set for an external cluster."
+        default=None, description="`false` if connections aren't encrypted. Not set for listeners that use TLS."
     )
     user: str | None = Field(
         default=None, description="On a listener without authentication: the User that every connection acts as."
     )
+
+    @property
+    def is_open(self) -> bool:
+        """Whether clients connect without authentication."""
+        return self.authentication == AuthenticationType.NONE
+
+    @property
+    def uses_tls(self) -> bool:
+        """Whether connections are encrypted."""
+        return self.tls is not False
 
 
 class MessagingClusterStatus(Status):

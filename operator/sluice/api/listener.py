@@ -160,7 +160,7 @@ class Listener(Model):
         ),
         cel(
             "self.authentication == 'None' || !has(self.user)",
-            "user requires authentication: None, because clients that authenticate have their own Users: remove user",
+            "only a listener without authentication names a User: set authentication: None, or remove user",
         ),
         cel(
             "self.authentication != 'None' || self.type == 'ClusterIP' || (has(self.allowExternalAccess) && self.allowExternalAccess)",

@@ -94,6 +94,12 @@ async def read_user_secret(kube: Kube, body: Body) -> UserCredentials:
     user = key_of(body)
     if body["spec"].get("authentication") == "External":
         raise NoUserError(f"{user} has credentials that Sluice doesn't know: name a file that has them with --config")
+    if body["spec"].get("authentication") == "None":
+        raise NoUserError(
+            f"{user} has no credentials, because it is for listeners without authentication: specify a User that has "
+            "a certificate or a password. If the command accepts --config, you can also name a file with the "
+            "listener's bootstrap.servers and security.protocol"
+        )
     name = (body.get("status") or {}).get("secretName", "")
     secret = await _get_permitted(kube, "v1", Key("Secret", user.namespace, name)) if name else None
     data = decode_secret(secret)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from sluice.browse.session import NoRouteError
 from sluice.kafka.settings import ConnectionSettings, split_address
 from sluice.kafka.wire.connection import CONNECT_SECONDS, connect_socket
+from sluice.plan.browse.broker_pods import parse_inside_listener
 
 if TYPE_CHECKING:
     from sluice.api.objects import Key
@@ -33,17 +34,22 @@ async def open_route(kube: Kube, cluster: Key, settings: ConnectionSettings) -> 
     route = PodRoute(kube, cluster)
     direct = asyncio.create_task(find_direct_obstacle(settings))
 
+    # From here, a name inside of Kubernetes may lead to another server, and only TLS would reveal that.
+    prefers_direct = settings.tls or parse_inside_listener(settings.bootstrap_servers) is None
+
     def is_direct() -> bool:
-        return direct.done() and direct.result() is None
+        return prefers_direct and direct.done() and direct.result() is None
 
     try:
-        await asyncio.wait([direct], timeout=_HEAD_START_SECONDS)
+        if prefers_direct:
+            await asyncio.wait([direct], timeout=_HEAD_START_SECONDS)
         if not is_direct():
             try:
                 await route.survey(settings)
             except NoRouteError as error:
                 if (obstacle := await direct) is not None:
                     raise NoRouteError(f"{cluster} can't be reached from here ({obstacle}), and {error}") from error
+                prefers_direct = True  # it is the only way
         yield settings if is_direct() else replace(settings, route=route.connect)
     finally:
         direct.cancel()

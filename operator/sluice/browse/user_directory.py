@@ -110,6 +110,8 @@ def _find_obstacle(user: Body) -> str | None:
         return "isn't Ready"
     if (kind := user["spec"].get("authentication")) in ("ServiceAccount", "OIDC", "External"):
         return f"uses {kind} authentication, and needs --config"
+    if kind == "None":
+        return "has no credentials, and needs --config"
     return None
 
 

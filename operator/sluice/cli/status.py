@@ -26,7 +26,7 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
 from sluice.kube.pki import certificate_expiry
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.browse.cluster_view import ClusterSummary, summarise_cluster
+from sluice.plan.browse.cluster_view import ClusterSummary, describe_listener, summarise_cluster
 from sluice.plan.browse.group_views import GroupListing
 from sluice.plan.browse.object_views import summarise_object
 from sluice.plan.doctor.object_advice import is_finished, is_standing_by
@@ -180,7 +180,7 @@ def _describe_cluster(cluster: ClusterSummary, *, with_troubles: bool) -> Iterat
             for n in nodes
             if n.disk
         ],
-        "Addresses": [f"{listener.name}: {listener.bootstrap_servers}" for listener in cluster.listeners],
+        "Addresses": [describe_listener(listener) for listener in cluster.listeners],
         "Expiry": ends or ([] if cluster.external else ["unknown"]),
         "Trouble": [str(trouble) for trouble in own.troubles if with_troubles],
     }

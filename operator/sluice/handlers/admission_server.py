@@ -21,7 +21,7 @@ from sluice.api.objects import KINDS, key_of
 from sluice.handlers.admission import INVALID
 from sluice.handlers.kinds import validate
 from sluice.kube.errors import KubeError
-from sluice.plan.spec_mistakes import quote_settings, times_without_zone
+from sluice.plan.spec_mistakes import explain_mistyped_values, quote_settings
 from sluice.plan.times import format_time
 
 _LOG = logging.getLogger(__name__)
@@ -114,10 +114,10 @@ async def _answer_validation(memo: Any, review: Mapping[str, Any]) -> dict[str, 
 
 
 def _answer_mistyped(review: Mapping[str, Any]) -> dict[str, Any]:
-    """Answer an AdmissionReview: refuse times without a zone, and turn unquoted Kafka settings into strings."""
+    """Answer an AdmissionReview: refuse mistyped values with a remedy, and turn unquoted Kafka settings into strings."""
     request = review["request"]
     spec = request["object"].get("spec")
-    refusals = list(times_without_zone(spec))
+    refusals = explain_mistyped_values(spec)
     response: dict[str, Any] = {"uid": request["uid"], "allowed": not refusals}
     if refusals:
         response["status"] = {"message": "; ".join(refusals), "code": INVALID}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, Final
 
@@ -41,7 +42,16 @@ _DEADLINES: Final = (("ca", "signsAt"), ("certificates", "signsAt"), ("clientsCa
 class Dispatcher:
     """Passes watch events to the index and the reconcile queue, and checks objects for admission (``memo.edge``)."""
 
-    def __init__(self, index: Index, workers: ReconcileLoop, clusters: KafkaClients, resync: Resync) -> None:
+    def __init__(
+        self,
+        index: Index,
+        workers: ReconcileLoop,
+        clusters: KafkaClients,
+        resync: Resync,
+        *,
+        allow_open_listeners: bool = True,
+    ) -> None:
+        self._allow_open_listeners = allow_open_listeners
         self._index = index
         self._workers = workers
         self._clusters = clusters
@@ -79,7 +89,8 @@ class Dispatcher:
     def review(self, body: Body, old: Body | None, *, dry_run: bool = False) -> AdmissionVerdict:
         """Review the spec of an object that is being written, with the other objects in the index."""
         named = _add_name(body)
-        return review_spec(named, old, build_view(named, old, self._index), datetime.now(UTC), dry_run=dry_run)
+        view = replace(build_view(named, old, self._index), allow_open_listeners=self._allow_open_listeners)
+        return review_spec(named, old, view, datetime.now(UTC), dry_run=dry_run)
 
     async def has_newer_cluster(self, body: Body) -> bool:
         """Read the object's MessagingCluster again; True if the index was outdated, as within one ``kubectl apply``."""

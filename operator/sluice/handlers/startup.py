@@ -90,7 +90,9 @@ class Operator:
             on_absent=lambda lost: metrics.leave_out({*settings.left_out, *lost}),
             on_restored=lambda: self.ending.set(),  # by then it is another Event than now
         )
-        self.edge = Dispatcher(index, workers, self.clusters, self.resync)
+        self.edge = Dispatcher(
+            index, workers, self.clusters, self.resync, allow_open_listeners=settings.allow_open_listeners
+        )
         self.certificate = WebhookCertificate(
             own,
             namespace=settings.namespace,

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Any, Final
+from enum import Enum, auto
+from typing import Any, Final, NamedTuple
 
 from sluice.api.kubernetes import NetworkPolicyPeer
 from sluice.manifests import labels, names
@@ -11,6 +12,22 @@ from sluice.manifests.metadata import Body, metadata
 
 _NAMESPACE: Final = "kubernetes.io/metadata.name"
 """Label that Kubernetes itself gives to each namespace."""
+POLICY_API_VERSION: Final = "networking.k8s.io/v1"
+
+
+class OwnPods(Enum):
+    """The pods of Sluice that may connect to a listener in addition to its peers."""
+
+    ALL = auto()
+    OPERATOR = auto()
+    NONE = auto()
+
+
+class PortRule(NamedTuple):
+    """The peers that may connect to a port that has a rule of its own. There is at least one."""
+
+    peers: Sequence[NetworkPolicyPeer]
+    own_pods: OwnPods
 
 
 def disruption_budget(
@@ -53,19 +70,23 @@ def network_policy(
     allowed_namespaces: Sequence[str],
     owner: Mapping[str, Any],
     operator_peers: Sequence[NetworkPolicyPeer] = (),
+    separate_rules: Mapping[int, PortRule] | None = None,
+    kept_rules: Mapping[int, Body] | None = None,
 ) -> Body:
     """Build the NetworkPolicy: internal ports for nodes and operator, listeners for ``client_peers`` (empty: all).
 
     Replay workers in ``allowed_namespaces`` (``*``: all) are clients too, and so are the cluster's archive writers.
     The metrics port is open to everybody.
     ``operator_peers`` count as the operator, since no selector finds pods on the host's network.
+    ``separate_rules`` and ``kept_rules`` (of `read_separate_rules`) are for ports other than ``client_ports``.
     """
     nodes = {"podSelector": {"matchLabels": labels.nodes_selector(cluster)}}
     operator = {
         "namespaceSelector": {"matchLabels": {_NAMESPACE: operator_namespace}},
         "podSelector": {"matchLabels": labels.operator_selector()},
     }
-    inside = [nodes, operator, *(peer.given() for peer in operator_peers)]
+    operators = [operator, *(peer.given() for peer in operator_peers)]
+    inside = [nodes, *operators]
     theirs: Body = {"matchExpressions": [_in_one_of([namespace, *allowed_namespaces])]}
     workers = {
         "namespaceSelector": {} if "*" in allowed_namespaces else theirs,
@@ -75,11 +96,22 @@ def network_policy(
         {"podSelector": {"matchExpressions": [{"key": labels.owner_label(kind), "operator": "Exists"}]}}
         for kind in ("Archive", "MessagingCluster")  # an archive's writer, and the workers of a restore
     ]
+    own_pods: dict[OwnPods, Sequence[Mapping[str, Any]]] = {
+        OwnPods.ALL: [*inside, *beside, workers],
+        OwnPods.OPERATOR: operators,
+        OwnPods.NONE: [],
+    }
     for_clients: Body = {"ports": [_port(port) for port in client_ports]}
     if client_peers:
-        for_clients["from"] = [*(peer.given() for peer in client_peers), *inside, *beside, workers]
+        for_clients["from"] = [*(peer.given() for peer in client_peers), *own_pods[OwnPods.ALL]]
+    # A rule without ports would apply to all ports.
+    shared = [for_clients] if for_clients["ports"] else []
+    separate = dict(kept_rules or {})
+    for port, rule in (separate_rules or {}).items():
+        sources = [*(peer.given() for peer in rule.peers), *own_pods[rule.own_pods]]
+        separate[port] = {"ports": [_port(port)], "from": sources}
     return {
-        "apiVersion": "networking.k8s.io/v1",
+        "apiVersion": POLICY_API_VERSION,
         "kind": "NetworkPolicy",
         "metadata": metadata(names.network_policy(cluster), namespace, labels.cluster_labels(cluster), owner=owner),
         "spec": {
@@ -94,11 +126,24 @@ def network_policy(
                     ],
                     "from": inside,
                 },
-                for_clients,
+                *shared,
                 {"ports": [_port(names.METRICS_PORT)]},
+                *(separate[port] for port in sorted(separate)),
             ],
         },
     }
+
+
+def read_separate_rules(policy: Mapping[str, Any] | None) -> dict[int, Body]:
+    """The rules that single ports have in a stored `network_policy`, by port. They follow the rule for metrics."""
+    separate, follows_metrics = {}, False
+    for rule in (policy or {}).get("spec", {}).get("ingress") or ():
+        ports = [entry.get("port") for entry in rule.get("ports") or ()]
+        if follows_metrics and len(ports) == 1:
+            separate[ports[0]] = rule
+        if ports == [names.METRICS_PORT]:
+            follows_metrics = True
+    return separate
 
 
 def _in_one_of(namespaces: Iterable[str]) -> Body:

@@ -48,6 +48,11 @@ from sluice.plan.cluster.broker_config import list_replication_refusals
 from sluice.plan.cluster.identity import version_key
 from sluice.plan.cluster.listener_changes import warn_of_listener_changes
 from sluice.plan.cluster.logger_names import warn_of_log_levels
+from sluice.plan.cluster.open_listener_admission import (
+    refuse_forbidden_listeners,
+    warn_of_forbidden_listeners,
+    warn_of_unprotected_listeners,
+)
 from sluice.plan.cluster.removed_ids_admission import check_removed_ids
 from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.spec_conflicts import known_conflicts, warn_of_unapplied_fields
@@ -92,6 +97,8 @@ class ClusterView:
     """Bodies of all objects that refer to it, if the object is a MessagingCluster."""
     missing_clusters: Mapping[Key, str | None] = field(default_factory=dict)
     """The MessagingClusters that the object refers to but that don't exist, each with advice if there is any."""
+    allow_open_listeners: bool = True
+    """The chart's value. Only the webhook knows it."""
 
     @property
     def brokers(self) -> int | None:
@@ -127,6 +134,8 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
         refusals += list_window_errors(spec.maintenance_windows)
         refusals += [*_check_volume_sizes(old_body, spec), *refuse_own_namespace(body, old_body, spec)]
         refusals += check_removed_ids(body, old_body)[0]
+        if not view.allow_open_listeners:
+            refusals += refuse_forbidden_listeners(body, old_body)
         refusals += sorted(known_conflicts(body) - known_conflicts(old_body))
         refusals += retention_classes.check_cluster_classes(old_body, spec, view.topics)
         refusals += window_admission.refuse_class_removal(old_body, spec, view.windows)
@@ -165,6 +174,9 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
         warnings += [*warn_of_tenant_changes(body, old_body, view.dependents), *warn_of_unapplied_fields(body)]
         warnings += warn_of_pool_zones(body)
         warnings += warn_of_listener_changes(body, old_body)
+        warnings += warn_of_unprotected_listeners(body, old_body, view.dependents)
+        if not view.allow_open_listeners:
+            warnings += warn_of_forbidden_listeners(body)
         warnings += warn_of_volume_limits(body, old_body)
         warnings += [*check_removed_ids(body, old_body)[1], *warn_of_log_levels(body)]
     elif body["kind"] == "User":

@@ -58,7 +58,8 @@ def review_spec(
     refusals = list_refusals(body, old, view)
     warnings = []
     if dry_run and refusals:
-        alone = list_refusals(body, old, ClusterView(former_cluster=view.former_cluster))
+        lone_view = ClusterView(former_cluster=view.former_cluster, allow_open_listeners=view.allow_open_listeners)
+        alone = list_refusals(body, old, lone_view)
         warnings += [
             f"{refusal}. Without --dry-run, this object would be refused"
             for refusal in refusals

@@ -42,7 +42,7 @@ from sluice.plan.replay.planning.expression_checks import (
     list_topics_with_values,
 )
 from sluice.plan.schema.compatibility import check_schema_change
-from sluice.plan.spec_mistakes import quote_settings, times_without_zone
+from sluice.plan.spec_mistakes import explain_mistyped_values, quote_settings
 from sluice.plan.tenant.prefixes import fold_topic_name
 from sluice.schema.schema import Schema
 
@@ -76,7 +76,7 @@ def store_manifest(body: Body) -> tuple[Body, list[ManifestFinding]]:
             spec = {**spec, field: {**spec[field], name: change["value"]}}
         body = {**body, "spec": spec}
     stored, faults = apply_crd(body)
-    return stored, [*_rate(list(times_without_zone(spec)), [])] or [*map(_describe_fault, faults)]
+    return stored, [*_rate(explain_mistyped_values(spec), [])] or [*map(_describe_fault, faults)]
 
 
 def _describe_fault(fault: FieldFault) -> ManifestFinding:

@@ -20,6 +20,7 @@ from sluice.api.topic import DEFAULT_REPLICAS
 from sluice.api.topic_settings import normalize_settings
 from sluice.api.user import AuthenticationType
 from sluice.plan.cluster.broker_config import dynamic_config
+from sluice.plan.cluster.listener_spellings import find_foreign_spellings
 from sluice.plan.cluster.listeners import listener_problem
 from sluice.plan.cluster.setting_names import (
     describe_misplaced_settings,
@@ -225,6 +226,11 @@ def _format_setting(value: object) -> str | None:
     # The API server prints a large float without a point, and refuses it as an integer.
     is_large = isinstance(value, int) and abs(value) >= 2**53
     return json.dumps(value) if isinstance(value, bool | float) or is_large else None
+
+
+def explain_mistyped_values(spec: object) -> list[str]:
+    """Refusals with a remedy, for values in an unvalidated spec that the CRD would refuse without one."""
+    return [*times_without_zone(spec), *find_foreign_spellings(spec)]
 
 
 def times_without_zone(part: object, path: str = "spec") -> Iterator[str]:

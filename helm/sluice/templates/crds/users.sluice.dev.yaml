@@ -70,13 +70,16 @@ spec:
               authentication:
                 description: 'How the user authenticates: a client certificate, a password (SCRAM), or a token from Kubernetes
                   (`ServiceAccount`) or from another issuer (`OIDC`). Use `External` for credentials that are managed elsewhere.
-                  Sluice then manages only ACLs and quotas, creates no Secret, and doesn''t change passwords.'
+                  Sluice then manages only ACLs and quotas, creates no Secret, and doesn''t change passwords. A User with
+                  `None` has no credentials and no Secret: its ACLs and quotas apply to every connection on the listeners
+                  that name it in `user`.'
                 enum:
                 - TLS
                 - SCRAM-SHA-512
                 - External
                 - ServiceAccount
                 - OIDC
+                - None
                 type: string
                 default: TLS
               passwordSecretRef:
@@ -377,6 +380,10 @@ spec:
                 - rule: self.matches('^(/[A-Za-z0-9._-]+)+/?$')
                   message: secretMountPath has to be an absolute path of letters, digits and the characters . _ - such as
                     /etc/kafka-user
+              strimziKeys:
+                description: 'Whether the Secret also has the keys that Strimzi writes: `sasl.jaas.config` for a password,
+                  or `user.p12` and `user.password` for a certificate.'
+                type: boolean
               restartOnRotation:
                 items:
                   maxLength: 270
@@ -458,6 +465,15 @@ spec:
               rule: '!has(self.passwordSecretRef) || !has(self.secretName) || self.secretName != self.passwordSecretRef.name'
             - message: 'adoptIn has no effect without adoptExisting: true: set both, or remove adoptIn'
               rule: '!has(self.adoptIn) || (has(self.adoptExisting) && self.adoptExisting)'
+            - message: 'with authentication: None, the User has no credentials to rotate: remove spec.keys'
+              rule: self.authentication != 'None' || !has(self.keys)
+            - message: 'with authentication: None, Sluice creates no Secret: remove secretName, secretMountPath and restartOnRotation'
+              rule: self.authentication != 'None' || !(has(self.secretName) || has(self.secretMountPath) || has(self.restartOnRotation))
+            - message: 'with authentication: None, the listener names the User: remove spec.listener, and set user on the
+                listener in the MessagingCluster'
+              rule: self.authentication != 'None' || !has(self.listener)
+            - message: 'strimziKeys requires authentication: TLS or SCRAM-SHA-512. Change authentication, or remove strimziKeys'
+              rule: '!has(self.strimziKeys) || !self.strimziKeys || self.authentication in [''TLS'', ''SCRAM-SHA-512'']'
           status:
             description: Observed state of the user.
             properties:

@@ -84,7 +84,8 @@ async def _use_job(kube: Kube, job: Body, kubectl: str, credentials: UserCredent
     unreachable = (
         f"the pod can't connect to {servers}. If {credentials.cluster} is ready, a NetworkPolicy may be blocking the "
         f"pod: add the pods with the label {labels.NAME}={CLIENT_LABEL} of namespace {namespace} to the cluster's "
-        "spec.networkPolicy.clientPeers, and check that namespace's rules for egress"
+        "spec.networkPolicy.clientPeers, or to the listener's clientPeers if it has any, and check "
+        "that namespace's rules for egress"
     )
     on_terminal = sys.stdin.isatty() and sys.stdout.isatty()
     if on_terminal and not request.command:

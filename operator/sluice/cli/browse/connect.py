@@ -132,7 +132,7 @@ async def _find_unreachable_cluster(settings: ConnectionSettings) -> Key | None:
     """The cluster that an inside address names, if it has no route from here. A pod needs no other way."""
     inside = parse_inside_listener(settings.bootstrap_servers)
     in_pod = "KUBERNETES_SERVICE_HOST" in os.environ and "KUBECONFIG" not in os.environ
-    if inside is None or in_pod or not settings.tls or (obstacle := await find_direct_obstacle(settings)) is None:
+    if inside is None or in_pod or (obstacle := await find_direct_obstacle(settings)) is None:
         return None
     from sluice.api.objects import Key
 

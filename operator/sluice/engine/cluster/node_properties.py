@@ -51,6 +51,14 @@ def count_configured_brokers(objects: ClusterObjects) -> int:
     return min(filter(None, counts), default=0)
 
 
+def list_broker_properties(objects: ClusterObjects) -> list[str]:
+    """The ``server.properties`` with which brokers run, or are about to start."""
+    nodes = [*objects.all("StatefulSet"), *objects.all("Pod")]
+    brokers = [body for body in nodes if (body["metadata"].get("labels") or {}).get(labels.BROKER) == "true"]
+    config_maps = [objects.get("ConfigMap", name) for name in {name for body in brokers for name in files_of(body)}]
+    return [(body.get("data") or {}).get(PROPERTIES, "") for body in config_maps if body is not None]
+
+
 def _is_config_of(config_map: Body, node: Node) -> bool:
     marks = config_map["metadata"].get("labels") or {}
     is_own = marks.get(labels.PART) == CONFIG_PART and marks.get(labels.NODE_ID) == str(node.id)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from itertools import chain
 from typing import Any, Final, TypeVar
 
 from sluice import __version__
@@ -19,7 +18,13 @@ from sluice.engine.cluster.former_listeners import FormerListeners
 from sluice.engine.cluster.keys.broker_certificate_secrets import WantedFiles
 from sluice.engine.cluster.keys.company_pki import PresentedCertificates
 from sluice.engine.cluster.keys.node_certificate_modes import NodeKeys
-from sluice.engine.cluster.node_properties import build_properties, count_configured_brokers, ensure_properties
+from sluice.engine.cluster.network_policy import ensure_network_policy
+from sluice.engine.cluster.node_properties import (
+    build_properties,
+    count_configured_brokers,
+    ensure_properties,
+    list_broker_properties,
+)
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import note_missing_needs
 from sluice.engine.cluster.step_values import DesiredNodes
@@ -28,7 +33,7 @@ from sluice.engine.cluster.token_keys import read_token_keys
 from sluice.engine.cluster.volume_claims import ensure_claims
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.settings import Settings
-from sluice.manifests import labels, names, node_files, pdb_and_network_policies, revision, services, statefulset
+from sluice.manifests import labels, names, node_files, revision, services, statefulset
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.pods import add_pull_secrets
@@ -50,7 +55,9 @@ from sluice.plan.cluster.desired_kafka_nodes import (
 )
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.kafka_container_status import has_sidecars
+from sluice.plan.cluster.listener_security import find_changing_listeners
 from sluice.plan.cluster.listeners import served_listeners
+from sluice.plan.cluster.open_listener_admission import find_forbidden_listener_problems
 from sluice.plan.cluster.token_listeners import broker_settings, listener_for_nodes
 from sluice.plan.cluster.upgrade import node_revisions
 
@@ -59,6 +66,8 @@ _OF_SERVICES: Final = frozenset(
     {"annotations", "externalTrafficPolicy", "loadBalancerClass", "loadBalancerSourceRanges", "certificate"}
 )
 """Fields of a listener that its Services have, or that brokers reload."""
+_OF_ACCESS: Final = frozenset({"user", "clientPeers", "allowExternalAccess"})
+"""Fields of a listener that only ACLs, the NetworkPolicy or admission follow."""
 ItemT = TypeVar("ItemT", Listener, NodePool)
 
 
@@ -86,7 +95,8 @@ class NodeBuilder:
         running = [*objects.all("StatefulSet"), *objects.all("Pod")]
         self._former_ports = former_ports(self._cluster.spec.listeners, running)
         self._former_listeners = FormerListeners(objects)
-        self._served = served_listeners(self._cluster.spec.listeners, running)
+        self._changing = find_changing_listeners(self._cluster.spec.listeners, list_broker_properties(objects))
+        self._served = served_listeners(self._cluster.spec.listeners, running).difference(self._changing)
 
     async def build(self, planned: NodesToRun, version: str, *, has_authorities: bool = True) -> DesiredNodes:
         """Apply Services, routes, volumes and files, and return the desired StatefulSets without applying them.
@@ -126,8 +136,10 @@ class NodeBuilder:
         where = replace(where, incomplete=where.incomplete | own.postponed)
         of_claims = await ensure_claims(self._objects, nodes, self._identity, self._encryption)
         problems = [*of_claims, *others, *routed.problems, *own.problems]
+        settings = self._context.settings
+        problems += find_forbidden_listener_problems(listeners, allow_open_listeners=settings.allow_open_listeners)
         with self._attempt_for(nodes):
-            await self._network_policy()
+            await ensure_network_policy(self._objects, settings, self._former_ports, self._former_listeners.ports)
         complete = [node for node in nodes if node.id not in where.incomplete]
         kept = {*where.incomplete, *(node.id for node in leftover)}
         tls = await self._ensure_tls_secrets(complete, where, kept, has_authorities=has_authorities)
@@ -136,7 +148,9 @@ class NodeBuilder:
         where = replace(where, missing=[*where.missing, *sorted(routed.unserved)])
         served = self._served - routed.unserved - own.unserved(self._cluster)
         configured = count_configured_brokers(self._objects)
-        desired = DesiredNodes(nodes, stateful_sets, where, leaving, leftover, problems, served, configured)
+        desired = DesiredNodes(
+            nodes, stateful_sets, where, leaving, leftover, problems, served, configured, self._changing
+        )
         configs = {node.id: self._build_config(node, desired) for node in complete}
         if has_authorities:
             # Without the company's certificates, brokers would get Sluice's own instead. So they keep what they have.
@@ -275,30 +289,6 @@ class NodeBuilder:
         with self._attempt_for(brokers) if broker is None else self._objects.attempt(broker.name):
             await self._objects.ensure(body)
 
-    async def _network_policy(self) -> None:
-        name, namespace, spec = self._cluster.name, self._cluster.namespace, self._cluster.spec
-        ports = chain(
-            [item.port for item in spec.listeners], *self._former_ports.values(), self._former_listeners.ports
-        )
-        policy = pdb_and_network_policies.network_policy(
-            name,
-            namespace,
-            operator_namespace=self._context.settings.namespace,
-            operator_peers=self._context.settings.operator_peers,
-            client_ports=dict.fromkeys(ports),
-            client_peers=spec.network_policy.client_peers,
-            allowed_namespaces=spec.allowed_namespaces,
-            owner=self._owner,
-        )
-        if spec.network_policy.enabled:
-            await self._objects.ensure(policy)
-        else:
-            present = await self._objects.kube.get(
-                policy["apiVersion"], policy["kind"], namespace, names.network_policy(name)
-            )
-            if present is not None and self._objects.is_ours(present):
-                await self._objects.delete(present)
-
     def _controllers(self, desired: DesiredNodes) -> list[str]:
         """Bootstrap addresses of the controllers, including all former controllers while any of them runs.
 
@@ -410,7 +400,7 @@ def _hashed_cluster_fields(spec: MessagingClusterSpec) -> dict[str, Any]:
         "config": broker_config.static_config(spec.config),
         "template": spec.template.dump_non_defaults(),
         "listeners": [
-            {key: value for key, value in listener_for_nodes(listener).items() if key not in _OF_SERVICES}
+            {key: value for key, value in listener_for_nodes(listener).items() if key not in _OF_SERVICES | _OF_ACCESS}
             for listener in spec.listeners
         ],
         **({} if spec.keys is None else {"logins": True}),

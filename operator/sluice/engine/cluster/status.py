@@ -349,7 +349,9 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         brokers=brokers,
         nodes=nodes,
         removed_ids=list(report.observed.removed_ids),
-        listeners=list_listener_statuses(cluster.spec.listeners, before.listeners, desired.addresses, desired.served),
+        listeners=list_listener_statuses(
+            cluster.spec.listeners, before.listeners, desired.addresses, desired.served, desired.changing_listeners
+        ),
         storage=add_full_disks(disks, full),
         volumes=before.volumes,
         stray_folders=limit_listed_folders(report.strays.entries),

@@ -22,6 +22,7 @@ from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.keys.rotations import Rotation
+from sluice.plan.cluster.listener_security import ListenerSecurity
 from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, RestartNode
 from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.upgrade import node_revisions
@@ -48,6 +49,7 @@ class DesiredNodes:
         problems: parts of the spec that aren't done.
         served: names of the listeners that every broker has.
         configured_brokers: the number of brokers that the nodes' present defaults are for; 0 if unknown.
+        changing_listeners: the brokers' security of each listener whose protection isn't yet the one in the spec.
     """
 
     nodes: Sequence[Node]
@@ -58,6 +60,7 @@ class DesiredNodes:
     problems: Sequence[Problem] = field(default=())
     served: frozenset[str] = frozenset()
     configured_brokers: int = 0
+    changing_listeners: Mapping[str, Sequence[ListenerSecurity]] = field(default_factory=dict)
 
     @property
     def broker_ids(self) -> frozenset[int]:

@@ -55,6 +55,7 @@ class Settings:
         worker_resources: requests and limits of replay workers, where their ReplayJob sets none.
         approving_service_accounts: those that may approve replays and break the glass as people do: namespace/name.
         cloud_identity_namespaces: namespaces whose MessagingClusters may log in with the operator's cloud identity.
+        allow_open_listeners: whether listeners without authentication give access; otherwise they deny everything.
         trace_variables: the ``OTEL_`` variables, of which headers are secret; empty: tracing is off.
     """
 
@@ -84,6 +85,7 @@ class Settings:
     worker_resources: WorkerResources | None = None
     approving_service_accounts: tuple[str, ...] = ()
     cloud_identity_namespaces: tuple[str, ...] = ()
+    allow_open_listeners: bool = True
     trace_variables: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     @classmethod
@@ -122,6 +124,7 @@ class Settings:
             worker_resources=_resources(env, "SLUICE_REPLAY_RESOURCES"),
             approving_service_accounts=_names(env, "SLUICE_REPLAY_APPROVING_SERVICE_ACCOUNTS"),
             cloud_identity_namespaces=_names(env, "SLUICE_CLOUD_IDENTITY_NAMESPACES"),
+            allow_open_listeners=_boolean(env, "SLUICE_ALLOW_OPEN_LISTENERS", default=cls.allow_open_listeners),
             trace_variables=find_trace_variables(env),
         )
 
@@ -184,6 +187,15 @@ def _parse_range(cidr: str) -> str:
     if "/" not in cidr:
         raise ValueError(f"{cidr!r} is not a valid CIDR range, such as 10.0.0.0/16")
     return str(ip_network(cidr, strict=False))
+
+
+def _boolean(env: Mapping[str, str], name: str, *, default: bool) -> bool:
+    text = env.get(name, "")
+    if not text:
+        return default
+    if text not in ("true", "false"):
+        raise ValueError(f"{name}={text!r}: the value must be true or false")
+    return text == "true"
 
 
 def _integer(env: Mapping[str, str], name: str, default: int, least: int = 1) -> int:

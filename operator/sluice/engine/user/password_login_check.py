@@ -24,7 +24,7 @@ from sluice.engine.user.step_values import UserWork
 from sluice.kafka.errors import NOT_ACCEPTED, KafkaError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.errors import KubeError
-from sluice.plan.cluster.listeners import listener_for
+from sluice.plan.cluster.listeners import find_listener_status, listener_for
 from sluice.plan.user.external_rotation import ABSENT, principals_of
 from sluice.plan.user.scram import SCRAM, is_set_by_sluice
 
@@ -69,11 +69,12 @@ async def _build_login(context: Context, cluster: Cluster, data: Mapping[str, st
     if cluster.spec.external is not None:
         where = await context.clusters.settings_of(cluster)
     else:
-        listener = listener_for(cluster, AuthenticationType.SCRAM_SHA_512)
-        servers = [entry.bootstrap_servers for entry in cluster.status.listeners if entry.name == listener]
-        if not servers:
+        entry = find_listener_status(cluster, listener_for(cluster, AuthenticationType.SCRAM_SHA_512))
+        if entry is None:
             return None
-        where = ConnectionSettings(tuple(servers[0].split(",")), tls=True, ca_pem=await trusted_ca(context, cluster))
+        # Without TLS, SCRAM still doesn't reveal the password, and this login only asks for the brokers.
+        ca_pem = await trusted_ca(context, cluster) if entry.uses_tls else None
+        where = ConnectionSettings(tuple(entry.bootstrap_servers.split(",")), tls=entry.uses_tls, ca_pem=ca_pem)
     return dataclasses.replace(
         where,
         cert_pem=None,

@@ -21,7 +21,7 @@ from sluice.kafka.tokens import RenewedToken, write_token_files
 from sluice.kube.pki import KeyPair
 from sluice.manifests import names
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.cluster.listeners import choose_worker_listener
+from sluice.plan.cluster.listeners import choose_worker_listener, find_listener_status
 from sluice.worker.assignment import KafkaAccess, KafkaAccesses
 
 EXTERNAL_SCRAM: Final = (ExternalAuthenticationType.SCRAM_SHA_256, ExternalAuthenticationType.SCRAM_SHA_512)
@@ -157,7 +157,7 @@ async def _find_route(
         Reason.CLUSTER_NOT_READY,
         f"MessagingCluster {cluster.namespace}/{cluster.name} has no listener that {workers.kind.noun} workers can"
         f" use: add one with authentication {AuthenticationType.TLS} or {AuthenticationType.SCRAM_SHA_512} to"
-        " its spec.listeners",
+        " its spec.listeners. Workers don't use listeners with tls: false",
         _NO_LISTENER_SECONDS,
     )
 
@@ -165,11 +165,14 @@ async def _find_route(
 async def _find_listener_route(
     context: Context, cluster: Cluster, listener: str, authentication: AuthenticationType
 ) -> AccessRoute:
-    servers = next((status.bootstrap_servers for status in cluster.status.listeners if status.name == listener), None)
-    if not servers:
+    entry = find_listener_status(cluster, listener)
+    if entry is None or not entry.bootstrap_servers:
         raise ClusterNotReadyError(cluster.namespace, cluster.name, f"listener {listener} has no address yet")
+    if not entry.uses_tls:
+        why = f"listener {listener} doesn't use TLS on every broker yet"
+        raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
     trusted = await _read_secret(context, cluster, names.ca_cert_secret(cluster.name), "ca.crt")
-    addresses = tuple(servers.split(","))
+    addresses = tuple(entry.bootstrap_servers.split(","))
     if authentication is AuthenticationType.SCRAM_SHA_512:
         access = KafkaAccess(addresses, tls=True, sasl_mechanism=OWN_SCRAM)
         return AccessRoute(access, own=True, ca_pem=trusted["ca.crt"])

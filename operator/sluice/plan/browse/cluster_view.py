@@ -17,6 +17,7 @@ from sluice.plan.browse.standby_view import StandbySummary, summarise_standby
 from sluice.plan.standby.started import reports_standby
 from sluice.plan.text import format_count
 
+_LOGINS: Final = {"TLS": "client certificates", "None": "no authentication"}
 _DRAIN_STATES: Final = {
     DrainState.MOVING: "being drained",
     DrainState.WAITING: "waiting to be drained",
@@ -96,6 +97,17 @@ def summarise_cluster(body: Body, now: datetime, ca_expires: datetime | None = N
         tuple(sorted(certificates, key=lambda certificate: certificate.expires)),
         summarise_standby(status.restore, now) if "restoreFrom" in spec or reports_standby(body) else None,
     )
+
+
+def describe_listener(listener: ListenerStatus) -> str:
+    """A listener's name and address, with its encryption and authentication if Sluice runs the cluster."""
+    address = f"{listener.name}: {listener.bootstrap_servers}"
+    if listener.authentication is None:
+        return address
+    encryption = "encrypted" if listener.uses_tls else "not encrypted"
+    login = _LOGINS.get(listener.authentication, listener.authentication)
+    user = f", as User {listener.user}" if listener.user else ""
+    return f"{address} ({encryption}, {login}{user})"
 
 
 def _describe_requests(node: NodeStatus, status: MessagingClusterStatus) -> tuple[str, ...]:

@@ -44,7 +44,8 @@ LOGIN_CLASSES: Final[Mapping[str, str]] = {
     "principal.builder.class": "dev.sluice.kafka.LoginPrincipalBuilder",
 }
 """Java classes of the broker image that let several credentials (logins) share one principal."""
-
+OPEN_PRINCIPAL_BUILDER: Final = "dev.sluice.kafka.OpenPrincipalBuilder"
+"""Java class for a listener without authentication. A broker whose image lacks it doesn't start."""
 
 DYNAMIC_KEYS: Final[frozenset[str]] = frozenset(
     {
@@ -125,8 +126,9 @@ class Endpoint:
         name: Kafka's name of the listener.
         port: port that it binds at all addresses.
         advertised: ``host:port`` that peers and clients are told.
-        authentication: how peers prove themselves; the transport is always TLS.
-        truststore: file name of the authorities that sign its peers; None with SCRAM.
+        authentication: how peers prove themselves.
+        truststore: file name of the authorities that sign its peers; None if they have no certificates.
+        tls: whether connections are encrypted.
     """
 
     name: str
@@ -134,11 +136,20 @@ class Endpoint:
     advertised: str
     authentication: AuthenticationType = AuthenticationType.TLS
     truststore: str | None = "cluster-ca.pem"
+    tls: bool = True
+
+    @property
+    def is_open(self) -> bool:
+        """Whether peers connect without authentication."""
+        return self.authentication is AuthenticationType.NONE
 
     @property
     def protocol(self) -> str:
         """Kafka's security protocol."""
-        return "SSL" if self.authentication is AuthenticationType.TLS else "SASL_SSL"
+        transport = "SSL" if self.tls else "PLAINTEXT"
+        if self.is_open or self.authentication is AuthenticationType.TLS:
+            return transport
+        return f"SASL_{transport}"
 
 
 @dataclass(frozen=True)
@@ -186,6 +197,7 @@ def endpoints(node: Node, listeners: Sequence[Listener], advertised: Mapping[str
                 advertised[listener.name],
                 listener.authentication,
                 "clients-ca.pem" if listener.authentication is AuthenticationType.TLS else None,
+                listener.uses_tls,
             )
             for listener in listeners
         ]
@@ -377,7 +389,8 @@ def server_properties(
     if reloads:
         # Otherwise Kafka refuses a certificate with another subject or fewer names, and says so only in its log.
         settings |= {"ssl.allow.dn.changes": "true", "ssl.allow.san.changes": "true"}
-    if cluster.logins:
+    # Kafka's own authorizer wouldn't limit what the connections of an open listener may do.
+    if cluster.logins or any(endpoint.is_open for endpoint in node_endpoints):
         settings |= LOGIN_CLASSES
     if node.is_broker:
         settings |= cluster.tokens
@@ -397,11 +410,21 @@ def keystore_file(listener: str) -> str:
     return f"keystore-{listener.lower()}.pem"
 
 
-def broker_ports(properties: str) -> dict[str, int]:
-    """Ports by listener name in a node's ``server.properties``, without the controller's."""
-    line = next((line for line in properties.splitlines() if line.startswith("listeners=")), "")
-    ports = {name: int(port) for name, port in re.findall(r"([^=,]+)://[^,]*:([0-9]+)", line)}
-    return {name: port for name, port in ports.items() if name != names.CONTROLLER_LISTENER}
+def read_protocols(properties: str) -> dict[str, str]:
+    """Kafka's security protocols by listener name in a node's ``server.properties``."""
+    return dict(re.findall(r"([^=,]+):([A-Z_]+)", _find_line(properties, "listener.security.protocol.map")))
+
+
+def tls_ports(properties: str) -> dict[str, int]:
+    """Ports of the listeners with TLS, by name, in a node's ``server.properties``, without the controller's."""
+    unencrypted = {name for name, protocol in read_protocols(properties).items() if protocol.endswith("PLAINTEXT")}
+    left_out = {names.CONTROLLER_LISTENER, *unencrypted}
+    listeners = re.findall(r"([^=,]+)://[^,]*:([0-9]+)", _find_line(properties, "listeners"))
+    return {name: int(port) for name, port in listeners if name not in left_out}
+
+
+def _find_line(properties: str, key: str) -> str:
+    return next((line for line in properties.splitlines() if line.startswith(f"{key}=")), "")
 
 
 def _fetch_timeout_ms(controller: int) -> int:
@@ -423,10 +446,14 @@ def _security(endpoint: Endpoint, layout: NodeLayout, *, reloaded: bool) -> dict
     folder = layout.listeners_folder if reloaded else layout.tls_folder
     keystore = keystore_file(endpoint.name) if reloaded else "keystore.pem"
     prefix = f"listener.name.{endpoint.name.lower()}"
-    settings = {
-        f"{prefix}.ssl.keystore.type": "PEM",
-        f"{prefix}.ssl.keystore.location": f"{folder}/{keystore}",
-    }
+    settings: dict[str, str] = {}
+    if endpoint.tls:
+        settings |= {
+            f"{prefix}.ssl.keystore.type": "PEM",
+            f"{prefix}.ssl.keystore.location": f"{folder}/{keystore}",
+        }
+    if endpoint.is_open:
+        settings[f"{prefix}.principal.builder.class"] = OPEN_PRINCIPAL_BUILDER
     if endpoint.truststore is not None:
         settings |= {
             f"{prefix}.ssl.client.auth": "required",

@@ -13,6 +13,7 @@ from sluice.api.cluster import ListenerStatus
 from sluice.api.listener import Listener
 from sluice.manifests import labels, revision
 from sluice.plan.cluster.addresses import Addresses, join_host
+from sluice.plan.cluster.listener_security import ListenerSecurity
 
 
 @dataclass(frozen=True)
@@ -65,11 +66,16 @@ def list_successors(
 
 
 def list_listener_statuses(
-    listeners: Sequence[Listener], before: Sequence[ListenerStatus], addresses: Addresses, served: Collection[str]
+    listeners: Sequence[Listener],
+    before: Sequence[ListenerStatus],
+    addresses: Addresses,
+    served: Collection[str],
+    changing: Mapping[str, Sequence[ListenerSecurity]] | None = None,
 ) -> list[ListenerStatus]:
     """The entries of ``status.listeners``.
 
     A listener is listed from when every broker has it (``served``), until no broker or revision for a rollback has it.
+    ``changing`` is the result of `find_changing_listeners`. The entries of these listeners describe the brokers.
     """
     listed = {entry.name: entry for entry in before if entry.name not in addresses.abandoned}
     entries = []
@@ -77,10 +83,28 @@ def list_listener_statuses(
         entry = listed.pop(listener.name, None)
         # While a listener waits for an address, brokers keep the previous one.
         servers = addresses.bootstrap.get(listener.name) or (entry.bootstrap_servers if entry else None)
-        if servers and (entry is not None or listener.name in served):
-            entries.append(
-                ListenerStatus(
-                    name=listener.name, bootstrap_servers=servers, authentication=listener.authentication.value
-                )
+        if not servers or (entry is None and listener.name not in served):
+            continue
+        security = _choose_security(listener, entry, (changing or {}).get(listener.name, ()))
+        entries.append(
+            ListenerStatus(
+                name=listener.name,
+                bootstrap_servers=servers,
+                authentication=security.authentication.value,
+                tls=None if security.uses_tls else False,
+                user=listener.user if security.is_open else None,
             )
+        )
     return [*entries, *(entry for name, entry in listed.items() if name in addresses.former)]
+
+
+def _choose_security(
+    listener: Listener, entry: ListenerStatus | None, on_brokers: Sequence[ListenerSecurity]
+) -> ListenerSecurity:
+    """The security to report. While brokers differ, it stays the one that clients have been told."""
+    if not on_brokers:
+        return ListenerSecurity(listener.authentication, listener.uses_tls)
+    for security in on_brokers:
+        if entry is not None and security == (entry.authentication, entry.uses_tls):
+            return security
+    return on_brokers[0]

@@ -8,6 +8,7 @@ from typing import Any, Final
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.reading import read_what_is_known
+from sluice.plan.cluster.listener_security import has_same_protection
 
 _SAFE_WAY: Final = (
     "To avoid an outage, add a second listener with its own addresses, move the clients to it, and then remove the "
@@ -16,7 +17,7 @@ _SAFE_WAY: Final = (
 
 
 def warn_of_listener_changes(body: Mapping[str, Any], old_body: Mapping[str, Any] | None) -> Iterator[str]:
-    """Warnings on the listeners that an update removes, or whose addresses it changes."""
+    """Warnings on the listeners that an update removes, or whose addresses or protection it changes."""
     if old_body is None:
         return
     spec = read_what_is_known(MessagingClusterSpec, body.get("spec") or {})
@@ -27,7 +28,11 @@ def warn_of_listener_changes(body: Mapping[str, Any], old_body: Mapping[str, Any
     for old in old_spec.listeners:
         if old.name not in listeners:
             yield _describe_removal(old, spec.listeners)
-        elif fields := _list_address_changes(old, listeners[old.name]):
+            continue
+        new = listeners[old.name]
+        if not has_same_protection(old, new):
+            yield _describe_protection_change(old, new)
+        if fields := _list_address_changes(old, new):
             yield (
                 f"changing {' and '.join(fields)} of listener {old.name} takes its present addresses away "
                 "immediately, so its clients can't reach a broker until that broker has restarted, and a rollback "
@@ -35,7 +40,24 @@ def warn_of_listener_changes(body: Mapping[str, Any], old_body: Mapping[str, Any
             )
 
 
+def _describe_protection_change(old: Listener, new: Listener) -> str:
+    if old.is_open and not new.is_open:
+        effect = "immediately denies all requests of its present clients"
+    else:
+        effect = "locks its present clients out of each broker when that broker restarts"
+    field = "tls" if old.authentication is new.authentication else "authentication"
+    return (
+        f"changing {field} of listener {old.name} {effect}, and clients with the new settings can't reach a broker "
+        f"until it has restarted. {_SAFE_WAY}"
+    )
+
+
 def _describe_removal(old: Listener, listeners: Sequence[Listener]) -> str:
+    if old.is_open:
+        return (
+            f"listener {old.name} is no longer in the spec, so it immediately denies all requests of its remaining "
+            "clients. A new listener can be used only after all brokers have restarted"
+        )
     for new in listeners:
         if new.port != old.port and _shares_address(old, new):
             return (

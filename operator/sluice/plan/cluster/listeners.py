@@ -3,32 +3,53 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
+from sluice.api.cluster import ListenerStatus
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.objects import Cluster
 from sluice.api.user import AuthenticationType
 from sluice.manifests import labels, names
 from sluice.manifests.statefulset import ports_of
+from sluice.plan.cluster.listener_security import has_same_protection
 from sluice.plan.text import join_some
 
 Body = Mapping[str, Any]
+
+_WORKER_LOGINS: Final = (AuthenticationType.TLS, AuthenticationType.SCRAM_SHA_512)
+
+
+def find_listener_status(cluster: Cluster, name: str | None) -> ListenerStatus | None:
+    """The address and encryption of a listener; None until clients with its authentication can use it.
+
+    After a change of ``tls``, or to or from no authentication, the entry is the former one until all brokers follow.
+    """
+    entry = next((entry for entry in cluster.status.listeners if entry.name == name), None)
+    wanted = next((listener for listener in cluster.spec.listeners if listener.name == name), None)
+    if entry is None or wanted is None or has_same_protection(entry, wanted):
+        return entry
+    return entry if entry.authentication == wanted.authentication else None
 
 
 def listener_for(cluster: Cluster, authentication: AuthenticationType, present: str | None = None) -> str | None:
     """Name of the listener at which clients with this authentication connect to a cluster that Sluice runs.
 
     ``present``, the client's current listener, stays as long as it fits. Otherwise a listener that every broker serves
-    comes first, and among these one of type ClusterIP. While the brokers don't have that listener yet, or have been
-    rolled back, clients with a certificate or a password use a listener that has left the spec.
+    comes first, among these one of type ClusterIP, and then one with TLS. While the brokers don't have that listener
+    yet, or have been rolled back, clients with a certificate or a password use a listener that has left the spec.
     """
     fitting = [found for found in cluster.spec.listeners if found.authentication is authentication]
     if not fitting:
         return None
-    served = {found.name for found in cluster.status.listeners}
+    served = {found.name for found in fitting if find_listener_status(cluster, found.name) is not None}
     best = min(
         fitting,
-        key=lambda found: (found.name != present, found.name not in served, found.type is not ListenerType.CLUSTER_IP),
+        key=lambda found: (
+            found.name != present,
+            found.name not in served,
+            found.type is not ListenerType.CLUSTER_IP,
+            not found.uses_tls,
+        ),
     )
     # The audience of a token is known only from the spec.
     if best.name in served or authentication.by_token:
@@ -53,16 +74,22 @@ class WorkerListener(NamedTuple):
     authentication: AuthenticationType
 
 
+def admits_workers(listener: Listener) -> bool:
+    """Whether a listener is encrypted, and accepts the credentials that workers can be given."""
+    return listener.uses_tls and listener.authentication in _WORKER_LOGINS
+
+
 def choose_worker_listener(cluster: Cluster, present: tuple[str, AuthenticationType] | None) -> WorkerListener | None:
     """The listener for a replay's workers, which run inside Kubernetes and can be given a certificate or a password.
 
     One that every broker serves comes first, then one of type ClusterIP, then the one with the ``present`` addresses
-    and authentication of the workers, and then one with TLS. A listener that has left the spec is the last resort.
+    and authentication of the workers, and then one with certificates. A listener that has left the spec is the last
+    resort. Workers never use a listener without TLS or without authentication.
     """
-    served = {found.name: found.bootstrap_servers for found in cluster.status.listeners}
-    usable = (AuthenticationType.TLS, AuthenticationType.SCRAM_SHA_512)
+    protected = [entry for entry in cluster.status.listeners if entry.uses_tls and not entry.is_open]
+    served = {entry.name: entry.bootstrap_servers for entry in protected}
     best = min(
-        (found for found in cluster.spec.listeners if found.authentication in usable),
+        filter(admits_workers, cluster.spec.listeners),
         key=lambda found: (
             found.name not in served,
             found.type is not ListenerType.CLUSTER_IP,
@@ -73,7 +100,12 @@ def choose_worker_listener(cluster: Cluster, present: tuple[str, AuthenticationT
     )
     if best is None:
         return None
-    former = [WorkerListener(name, login) for login in usable for name in _list_former_listeners(cluster, login)]
+    former = [
+        WorkerListener(name, login)
+        for login in _WORKER_LOGINS
+        for name in _list_former_listeners(cluster, login)
+        if name in served
+    ]
     if best.name in served or not former:
         return WorkerListener(best.name, best.authentication)
     return min(former, key=lambda found: (served[found.name], found.authentication) != present)

@@ -60,6 +60,9 @@ const standbyFacts = ({ state, delaySeconds, stale, measuredAt, previousPrimary 
   previousPrimary === "MayBeOpen" && note("warn", "The previous primary may still accept writes."),
 ];
 
+const listenerAddress = ({ bootstrapServers, tls, authentication }) => h(".row", h("code", bootstrapServers),
+  tls === false && pill("warn", "Not encrypted"), authentication === "None" && pill("warn", "No authentication"));
+
 function cluster({ object, external, version, brokers, nodes, listeners, standby, certificates: [first] }) {
   const topics = h("a.small", { href: address(["topics"], { cluster: fullName(object), user: null }) }, "Topics");
   const disk = ({ disk }) => disk && h(".row",
@@ -69,7 +72,7 @@ function cluster({ object, external, version, brokers, nodes, listeners, standby
     h(".padded.stack", facts({ Kafka: version, Brokers: brokers,
       "First certificate expires": first ? ago(first.expires) : external ? null : "unknown" }),
       standby && standbyFacts(standby),
-      facts(Object.fromEntries(listeners.map((one) => [`Listener ${one.name}`, h("code", one.bootstrapServers)])))),
+      facts(Object.fromEntries(listeners.map((one) => [`Listener ${one.name}`, listenerAddress(one)])))),
     nodes.length > 0 && table(`Nodes of ${fullName(object)}`, [
       { title: "Node", width: "minmax(100px, 1fr)", narrow: "1fr", cell: (node) => node.name },
       { title: "Roles", width: "minmax(70px, 1fr)", cell: (node) => node.roles.join(", ") },

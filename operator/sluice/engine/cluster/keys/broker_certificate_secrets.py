@@ -132,7 +132,7 @@ class ListenerFiles:
         return read_listener_files(self._objects)
 
     async def confirm(self, peers_ca: KeyPair, clients_ca: KeyPair) -> None:
-        """Mark brokers' new files as loaded if handshakes with all listeners, as a client of these CAs, prove it."""
+        """Mark brokers' new files as loaded if handshakes with all TLS listeners, as a client of these CAs, prove it."""
         if not (unloaded := [stored for stored in self.all() if not stored.loaded]):
             return
         now = self._context.clock()
@@ -246,7 +246,7 @@ class ListenerFiles:
         configs = (self._objects.get("ConfigMap", name) for name in files_of(pod))
         properties = "".join(body["data"].get("server.properties", "") for body in configs if body is not None)
         host = names.node_host(self._cluster.name, self._cluster.namespace, stored.node)
-        ports = {names.REPLICATION_LISTENER: names.REPLICATION_PORT} | broker_config.broker_ports(properties)
+        ports = {names.REPLICATION_LISTENER: names.REPLICATION_PORT} | broker_config.tls_ports(properties)
         for listener, port in ports.items():
             among_peers = listener == names.REPLICATION_LISTENER
             pair = peer if among_peers else client

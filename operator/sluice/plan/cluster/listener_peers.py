@@ -1,0 +1,64 @@
+"""The peers that may connect to each port of a cluster's listeners."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+
+from sluice.api.cluster import MessagingClusterSpec
+from sluice.api.listener import Listener
+from sluice.manifests.pdb_and_network_policies import OwnPods, PortRule
+
+
+@dataclass(frozen=True)
+class ClientPorts:
+    """The listeners' ports in the NetworkPolicy. Each port is in one place only, since rules add up.
+
+    Attributes:
+        shared: ports for the cluster's ``clientPeers`` and all of Sluice's pods.
+        separate: ports that have a rule of their own.
+        kept: ports of removed listeners that keep the separate rule that they have now.
+    """
+
+    shared: Sequence[int]
+    separate: Mapping[int, PortRule]
+    kept: Collection[int]
+
+
+def plan_client_ports(
+    spec: MessagingClusterSpec,
+    old_ports: Mapping[str, Sequence[int]],
+    removed_ports: Sequence[int],
+    separate_now: Collection[int],
+) -> ClientPorts:
+    """Choose the rule of each port on which a broker listens, or is going to.
+
+    While a port passes from one listener to another, a separate rule wins over the shared one. Of two separate rules,
+    that of the listener that the brokers still have there wins.
+
+    Args:
+        old_ports: ports that brokers still have for a listener whose port has changed, by its name.
+        removed_ports: ports that brokers still have for listeners that have left the spec.
+        separate_now: ports that have a rule of their own in the present NetworkPolicy.
+    """
+    by_name = {listener.name: listener for listener in spec.listeners}
+    owners = [(listener.port, listener) for listener in spec.listeners]
+    owners += [(port, by_name[name]) for name, ports in old_ports.items() for port in ports]
+    kept = [port for port in removed_ports if port in separate_now]
+    separate = {}
+    for port, listener in owners:
+        rule = _find_separate_rule(spec, listener)
+        if rule is not None and port not in kept:
+            separate[port] = rule
+    ports = dict.fromkeys([*(port for port, _ in owners), *removed_ports])
+    return ClientPorts([port for port in ports if port not in separate and port not in kept], separate, kept)
+
+
+def _find_separate_rule(spec: MessagingClusterSpec, listener: Listener) -> PortRule | None:
+    if not listener.is_open:
+        return PortRule(listener.client_peers, OwnPods.ALL) if listener.client_peers else None
+    peers = listener.client_peers or spec.network_policy.client_peers
+    if not peers:
+        return None
+    # Anyone can give a pod the labels of a worker, and here no login would stop it. The operator verifies certificates.
+    return PortRule(peers, OwnPods.OPERATOR if listener.uses_tls else OwnPods.NONE)
