@@ -114,7 +114,7 @@ async def _answer_validation(memo: Any, review: Mapping[str, Any]) -> dict[str, 
 
 
 def _answer_mistyped(review: Mapping[str, Any]) -> dict[str, Any]:
-    """Answer an AdmissionReview: refuse mistyped values with a remedy, and turn unquoted Kafka settings into strings."""
+    """Answer an AdmissionReview: refuse mistyped values, and turn unquoted Kafka settings into strings."""
     request = review["request"]
     spec = request["object"].get("spec")
     refusals = explain_mistyped_values(spec)

@@ -52,19 +52,24 @@ def find_foreign_spellings(spec: object) -> Iterator[str]:
 
 
 def _list_hints(listener: Mapping[str, Any]) -> Iterator[str]:
-    authentication = listener.get("authentication")
-    if isinstance(authentication, Mapping):
-        if remedy := _AUTHENTICATIONS.get(_normalize(authentication.get("type", ""))):
-            yield f"authentication is a single value, without type: set {remedy}"
-    elif authentication is not None and authentication not in list(AuthenticationType):
-        if remedy := _AUTHENTICATIONS.get(_normalize(authentication)):
-            yield f"authentication can't be {authentication}: set {remedy}"
+    if hint := _explain_authentication(listener.get("authentication")):
+        yield hint
     type_ = listener.get("type")
     if type_ not in list(ListenerType) and (remedy := _TYPES.get(_normalize(type_))):
         yield f"type can't be {type_}: set {remedy}"
     for foreign, own in _FIELDS.items():
         if foreign in listener:
             yield f"{foreign} isn't a field of Sluice's listeners: rename it to {own}"
+
+
+def _explain_authentication(value: object) -> str | None:
+    if value is None or value in list(AuthenticationType):
+        return None
+    if isinstance(value, Mapping):
+        remedy = _AUTHENTICATIONS.get(_normalize(value.get("type", "")))
+        return remedy and f"authentication is a single value, without type: set {remedy}"
+    remedy = _AUTHENTICATIONS.get(_normalize(value))
+    return remedy and f"authentication can't be {value}: set {remedy}"
 
 
 def _normalize(value: object) -> str:

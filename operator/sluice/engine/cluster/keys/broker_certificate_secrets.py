@@ -132,7 +132,7 @@ class ListenerFiles:
         return read_listener_files(self._objects)
 
     async def confirm(self, peers_ca: KeyPair, clients_ca: KeyPair) -> None:
-        """Mark brokers' new files as loaded if handshakes with all TLS listeners, as a client of these CAs, prove it."""
+        """Mark brokers' new files as loaded if handshakes with TLS listeners, as a client of these CAs, prove it."""
         if not (unloaded := [stored for stored in self.all() if not stored.loaded]):
             return
         now = self._context.clock()
