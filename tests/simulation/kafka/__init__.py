@@ -28,6 +28,10 @@ ANONYMOUS. A SASL login needs its password (``set_password``), a certificate ``t
 in ``tokens[token]``; it lasts until ``token_expiries[token]``, if that is set. With ``authorizer`` true, ACLs bind all
 but ``super_users``: ``allows(principal, "Read", "Topic", name)``.
 
+**Open listeners** follow broker_image/README.md. A client at a port in ``open_ports`` (a listener's name by its port)
+acts as ``find_listener_user(listener)``. ``connect_anonymously(listener, address, node)`` gives a connection with
+``user``, ``may("Read", "Topic", name)`` and ``close()``, whose use a broker with ``knows_open_listeners`` reports.
+
 **Direct acts** need no rights, run no hooks, and raise `RefusalError` where Kafka refuses:
 
 - ``create_topic(name, partitions, config, replicas=)``, ``delete_topic(name)``, ``add_partitions(name, total)``,

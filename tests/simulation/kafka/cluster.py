@@ -11,6 +11,7 @@ from tests.simulation.kafka.backups import BackupActs
 from tests.simulation.kafka.cleaning import clean_partition
 from tests.simulation.kafka.errors import RefusalError
 from tests.simulation.kafka.groups import GroupActs
+from tests.simulation.kafka.open_listeners import OpenListenerActs
 from tests.simulation.kafka.quorum import QuorumActs
 from tests.simulation.kafka.replication import ReplicationActs, Stray
 from tests.simulation.kafka.security import SecurityActs
@@ -54,6 +55,7 @@ class Broker:
         properties: the file that it started with; None if it shares the cluster's ``static_config``.
         is_cordoned: what its last heartbeat said. A change of its settings doesn't reach a broker that is down.
         stuck_with: the settings that it goes on using while it can't apply the stored ones.
+        knows_open_listeners: whether it runs Sluice's classes for listeners without authentication.
     """
 
     id: int
@@ -73,9 +75,14 @@ class Broker:
     properties: dict[str, str] | None = None
     stuck_with: dict[str, str] | None = None
     is_cordoned: bool = False
+    knows_open_listeners: bool = False
+    started: float = 0.0
+    anonymous_connections: list = field(default_factory=list)
 
 
-class Kafka(TopicActs, ReplicationActs, QuorumActs, BackupActs, GroupActs, TransactionActs, SecurityActs):
+class Kafka(
+    TopicActs, ReplicationActs, QuorumActs, BackupActs, GroupActs, TransactionActs, SecurityActs, OpenListenerActs
+):
     """See the package's docstring."""
 
     def __init__(self, now, random, *, brokers=3, cluster_id=None, config=None):
@@ -114,6 +121,7 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, BackupActs, GroupActs, Trans
         self.tokens, self.token_expiries = {}, {}
         self.longest_token_session = math.inf  # seconds, as connections.max.reauth.ms
         self.quotas = {}
+        self.open_ports = {}
         self.client_host = "127.0.0.1"
         self.map_login = lambda name: name
         self.trusts = lambda certificate_pem: True
@@ -190,7 +198,7 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, BackupActs, GroupActs, Trans
             config = self.unregistered_configs.pop(node, {})
             self.brokers[node] = Broker(node, f"broker-{node}.{self.domain}", config=config)
         broker = self.brokers[node]
-        vars(broker).update(fields, fenced=False)
+        vars(broker).update(fields, fenced=False, started=self.now())
         self._send_heartbeat(broker)
         self.find_strays(node)
         self._elect_all()
@@ -198,6 +206,7 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, BackupActs, GroupActs, Trans
 
     def stop_broker(self, node):
         self.brokers[node].fenced = True
+        self.forget_anonymous_clients(node)
         self._elect_all()
 
     def make_directory_id(self, node):

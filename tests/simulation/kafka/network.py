@@ -28,6 +28,7 @@ from sluice.kafka.wire.incoming import ConnectionLostError
 from tests.simulation.kafka.answers import list_versions
 from tests.simulation.kafka.answers.records import is_worth_waiting
 from tests.simulation.kafka.errors import CODES
+from tests.simulation.kafka.open_listeners import ON_LISTENER
 from tests.simulation.kafka.wire import encode_response
 
 _RAW_REQUESTS = {request.API_KEY: request for request in (FetchRequest, ProduceRequest)}
@@ -103,7 +104,8 @@ class Network:
                 continue
             serving = [broker.id for broker in kafka.list_serving() if node in (None, broker.id)]
             if serving:
-                return _Session(self, address, kafka, serving[0], partial(_authenticate, kafka, read_settings, where))
+                authenticate = partial(_authenticate, kafka, read_settings, where, address)
+                return _Session(self, address, kafka, serving[0], authenticate)
         raise KafkaUnreachableError(f"{where} can't be reached: no answer")
 
 
@@ -133,10 +135,12 @@ def _run_as_future(call):
     return future
 
 
-def _authenticate(kafka, read_settings, where):
+def _authenticate(kafka, read_settings, where, address):
     """The principal, and the time at which the session ends."""
     settings = read_settings()
     kafka.check_client(settings, where)
+    if listener := kafka.open_ports.get(int(address.rpartition(":")[2])):
+        return f"{ON_LISTENER}{listener}", math.inf
     if settings.sasl_mechanism != "OAUTHBEARER":
         return _find_principal(kafka, settings, where), math.inf
     settings.require_valid_token()

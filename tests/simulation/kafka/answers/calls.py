@@ -5,6 +5,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from tests.simulation.kafka.errors import RefusalError
+from tests.simulation.kafka.open_listeners import ON_LISTENER
 from tests.simulation.kafka.quorum import CONTROLLER_APIS
 from tests.simulation.kafka.security import CLUSTER
 
@@ -56,6 +57,9 @@ class Call:
             raise RefusalError("POLICY_VIOLATION", f"{protected[0]} can't be set")
 
     def may(self, operation, resource="Cluster", name=CLUSTER):
+        if self.principal.startswith(ON_LISTENER):
+            listener = self.principal.removeprefix(ON_LISTENER)
+            return self.kafka.allows_anonymously(listener, operation, resource, name, self.api)
         return self.kafka.allows(self.principal, operation, resource, name)
 
     def require(self, operation, resource="Cluster", name=CLUSTER):

@@ -8,6 +8,7 @@ from kafka.protocol.admin.client_quotas import AlterClientQuotasRequest, Describ
 
 from tests.simulation.kafka.answers.calls import Outcome, Reply, answers
 from tests.simulation.kafka.errors import RefusalError
+from tests.simulation.kafka.open_listeners import USE
 from tests.simulation.kafka.security import CLUSTER, Acl, Credential
 
 
@@ -67,14 +68,20 @@ def _describe_entry(acl):
     }
 
 
+def _list_described(kafka, request, node):
+    asked = request.principal_filter or ""
+    if asked.startswith(USE) and kafka.brokers[node].knows_open_listeners:
+        return kafka.list_listener_uses(asked.removeprefix(USE), node)
+    return [acl for acl in kafka.acls if _matches(acl, request)]
+
+
 @answers(admin.DescribeAclsRequest)
 def describe_acls(kafka, request, call):
     _require_authorizer(kafka, call, "Describe")
     resources = {}
-    for acl in kafka.acls:
-        if _matches(acl, request):
-            resource = resources.setdefault(acl[:3], Reply(acls=[], **_describe_resource(acl)))
-            resource.acls.append(Reply(**_describe_entry(acl)))
+    for acl in _list_described(kafka, request, call.node):
+        resource = resources.setdefault(acl[:3], Reply(acls=[], **_describe_resource(acl)))
+        resource.acls.append(Reply(**_describe_entry(acl)))
     return Reply(error_code=0, error_message=None, resources=list(resources.values()))
 
 

@@ -1,22 +1,16 @@
 """A broker whose listeners work as its ``server.properties`` says, and a client that connects to it."""
 
 import json
-from functools import lru_cache
 
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from sluice.kafka.tls_handshake import Handshake
 from tests.simulation.subjects.endpoints.certificates import find_fault, read_first
 from tests.simulation.subjects.endpoints.routing import ConnectionFailedError
-from tests.simulation.subjects.own_cluster.nodes import PlayedNodes
+from tests.simulation.subjects.own_cluster.nodes import PlayedNodes, parse_properties
 
 NODE = 0
 """The id of the only node."""
-
-
-@lru_cache(maxsize=64)
-def _parse_properties(text):
-    return dict(line.split("=", 1) for line in text.splitlines())
 
 
 def split_address(address):
@@ -57,7 +51,7 @@ class ListeningNode(PlayedNodes):
     def find_listener(self, port):
         if self.pod is None:
             raise ConnectionFailedError("the broker doesn't run")
-        properties = _parse_properties(self._read_config_map("config")["server.properties"])
+        properties = parse_properties(self._read_config_map("config")["server.properties"])
         for name, _, bound in (entry.partition("://:") for entry in properties["listeners"].split(",")):
             if int(bound) == port:
                 return BrokerListener(name, properties, self.loaded[NODE])

@@ -103,6 +103,8 @@ class OwnCluster(Subject):
         reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands)
         if "read_recovery" in inspect.signature(ClusterReconciler).parameters:  # release 0.3.0 lacks it
             reconciler = partial(reconciler, read_recovery=no_recovery)
+        if "read_levels" in inspect.signature(ClusterReconciler).parameters:
+            reconciler = partial(reconciler, read_levels=self._read_levels)
         simulation.keep(patch.object(startup, "ClusterReconciler", reconciler))
         prepare_for_own_nodes(simulation)
         simulation.kubernetes.watch(self._call_kubelet, {"StatefulSet", "Pod", "PersistentVolumeClaim"})
@@ -140,6 +142,9 @@ class OwnCluster(Subject):
                 simulation.violate("a node whose pod doesn't start gets a corrected spec", self._read_message())
         nodes.obstacle = None
         self._call_kubelet()
+
+    async def _read_levels(self, *arguments):
+        return await self.nodes.read_levels(*arguments)
 
     def _read_message(self):
         return self.simulation.get_condition(CLUSTER).get("message", "")

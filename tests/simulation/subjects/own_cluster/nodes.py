@@ -14,6 +14,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.tls_handshake import Handshake
 from tests.simulation.kafka import Acl
 from tests.simulation.obstacles import QUOTA, build_pending_status, tell_creation
@@ -24,6 +25,20 @@ _REPLICATION_PORT = 9091
 _CLUSTER = "sluice.dev/cluster"
 _NODE_ID = "sluice.dev/node-id"
 APPROVED = "example.com/approved"
+OLD_IMAGE = "example.com/broker:without-open-listeners"
+"""A value for ``spec.image``. Every other image has the classes for open listeners."""
+_AUTHORIZER = "dev.sluice.kafka.LoginAuthorizer"
+_OPEN_BUILDER = "dev.sluice.kafka.OpenPrincipalBuilder"
+_OPEN_LOGGER = "sluice.open-listeners"
+
+
+@lru_cache(maxsize=64)
+def parse_properties(text):
+    return dict(line.split("=", 1) for line in text.splitlines() if "=" in line)
+
+
+def list_open_listeners(properties):
+    return [key.split(".")[2] for key, value in properties.items() if value == _OPEN_BUILDER]
 
 
 @lru_cache(maxsize=1024)
@@ -47,6 +62,8 @@ class PlayedNodes:
 
     Attributes:
         loaded: the keystores and truststores of the listeners that each running broker has in memory, by its id.
+        properties: the ``server.properties`` with which each running node has started, by its id.
+        with_new_classes: the ids of the running nodes whose authorizer knows open listeners.
         obstacle: one of `OBSTACLES`, which keeps new pods from starting for as long as it is set.
         approval: the value of the label `APPROVED` with which a pod doesn't meet the obstacle.
         connected: gives pairs of a login and a client's address, for the connections that are open.
@@ -55,6 +72,7 @@ class PlayedNodes:
     def __init__(self, server, kafka, namespace, name):
         self._server, self._kafka, self._namespace, self._name = server, kafka, namespace, name
         self.loaded, self.connected = {}, list
+        self.properties, self.with_new_classes = {}, set()
         self.obstacle = self.approval = None
         self._running, self._last_use = {}, {}
         kafka.authorizer, kafka.super_users = True, {OPERATOR_PRINCIPAL}
@@ -97,6 +115,8 @@ class PlayedNodes:
         for node, uid in list(self._running.items()):
             if all(pod["metadata"]["uid"] != uid for pod in pods.values()):
                 del self._running[node]
+                self.properties.pop(node, None)
+                self.with_new_classes.discard(node)
                 if self.loaded.pop(node, None) is not None:
                     self._kafka.stop_broker(node)
         for name, stateful_set in wanted.items():
@@ -120,6 +140,18 @@ class PlayedNodes:
         shown = list_certificates(self.find_keystore(node))[0].public_bytes(Encoding.PEM).decode()
         accepted = self.accepts(files["cluster-ca.pem" if among_peers else "clients-ca.pem"], cert_pem)
         return Handshake(shown, "" if accepted else "unknown CA")
+
+    async def read_levels(self, address, _tls, node, loggers):
+        """In place of ``sluice.kafka.log_levels.read_log_levels``. Only the authorizer's logger is played."""
+        if node not in self.properties or self._kafka.unreachable:
+            raise KafkaUnreachableError(f"{address} can't be reached: no answer")
+        return {name: "INFO" for name in loggers if name == _OPEN_LOGGER and node in self.with_new_classes}
+
+    def connect_anonymously(self, listener, address="10.0.0.7", node=None):
+        """An `AnonymousConnection` to this broker, or to the first that has the open listener; None if none has."""
+        serving = [one for one in self.loaded if listener in list_open_listeners(self.properties[one])]
+        chosen = [one for one in sorted(serving) if node in (None, one)]
+        return self._kafka.connect_anonymously(listener, address, chosen[0]) if chosen else None
 
     def find_keystore(self, node):
         """A broker's own key and certificate. Listeners with a certificate of their own aren't played."""
@@ -152,12 +184,39 @@ class PlayedNodes:
         bodies = [self._server.peek("Secret", self._namespace, name) for name in names]
         return None if None in bodies else {key: text for body in bodies for key, text in read_secret(body).items()}
 
+    def _read_properties(self, pod):
+        """None while the pod's ConfigMap is missing."""
+        [name] = [one["configMap"]["name"] for one in pod["spec"]["volumes"] if one["name"] == "config"]
+        body = self._server.peek("ConfigMap", self._namespace, name)
+        return body and parse_properties(body["data"]["server.properties"])
+
+    def _fail_to_start(self, pod):
+        ended = {"exitCode": 1, "reason": "Error", "message": f"fatal: Class {_OPEN_BUILDER} could not be found"}
+        container = {
+            "name": "kafka",
+            "ready": False,
+            "restartCount": 3,
+            "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+            "lastState": {"terminated": ended},
+        }
+        conditions = [{"type": "Ready", "status": "False"}]
+        status = {"phase": "Running", "conditions": conditions, "containerStatuses": [container]}
+        self._server.merge("Pod", self._namespace, pod["metadata"]["name"], {"status": status})
+
     def _start(self, pod):
-        if (files := self._read_files(pod)) is None:
+        files, properties = self._read_files(pod), self._read_properties(pod)
+        if files is None or properties is None:
             return
         kafka, meta = self._kafka, pod["metadata"]
         node = int(meta["labels"][_NODE_ID])
         self._running[node] = meta["uid"]
+        has_old_image = pod["spec"]["containers"][0]["image"] == OLD_IMAGE
+        if has_old_image and list_open_listeners(properties):
+            self._fail_to_start(pod)
+            return
+        self.properties[node] = properties
+        if not has_old_image and properties.get("authorizer.class.name") == _AUTHORIZER:
+            self.with_new_classes.add(node)
         identity = read_secret(self._server.peek("Secret", self._namespace, f"{self._name}-identity"))
         if not kafka.voters:
             kafka.cluster_id = identity["cluster-id"]
@@ -166,7 +225,9 @@ class PlayedNodes:
         if "sluice.dev/broker" in meta["labels"]:
             self.loaded[node] = files
             host = f"{meta['name']}.{self._name}-nodes.{self._namespace}.svc"
-            kafka.start_broker(node, host=host, port=_REPLICATION_PORT)
+            kafka.start_broker(
+                node, host=host, port=_REPLICATION_PORT, knows_open_listeners=node in self.with_new_classes
+            )
         since = datetime.fromtimestamp(kafka.now(), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         container = {"name": "kafka", "ready": True, "restartCount": 0, "state": {"running": {"startedAt": since}}}
         status = {
