@@ -28,13 +28,17 @@ final class LoginPrincipal extends KafkaPrincipal {
         if (token instanceof UserToken admitted) {
             return new LoginPrincipal(admitted.principal, subject, admitted::isValid);
         }
-        return new KafkaPrincipal(REVOKED, subject);
+        return revoked(subject);
+    }
+
+    static KafkaPrincipal revoked(String login) {
+        return new KafkaPrincipal(REVOKED, login);
     }
 
     /** The principal as it is, or one of the type Revoked if its login isn't valid now. */
     static KafkaPrincipal checked(KafkaPrincipal principal) {
         if (principal instanceof LoginPrincipal own && !own.valid.getAsBoolean()) {
-            return new KafkaPrincipal(REVOKED, own.login);
+            return revoked(own.login);
         }
         return principal;
     }

@@ -2,6 +2,7 @@ package dev.sluice.kafka;
 
 import java.io.Closeable;
 import java.util.Map;
+import java.util.Set;
 import org.apache.kafka.common.Configurable;
 import org.apache.kafka.common.security.auth.AuthenticationContext;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
@@ -17,6 +18,8 @@ import org.apache.kafka.common.security.ssl.SslPrincipalMapper;
  */
 public final class LoginPrincipalBuilder implements KafkaPrincipalBuilder, Configurable, Closeable {
     private static final String TOKENS = "OAUTHBEARER";
+    private static final Set<String> SUPER_USERS = Set.of("sluice-node", "sluice-operator");
+    private static final Set<String> INNER_LISTENERS = Set.of("REPLICATION", "CONTROLLER");
 
     private DefaultKafkaPrincipalBuilder standard = new DefaultKafkaPrincipalBuilder(null, null);
     private Logins.Connection connection;
@@ -35,6 +38,10 @@ public final class LoginPrincipalBuilder implements KafkaPrincipalBuilder, Confi
         if (context instanceof SaslAuthenticationContext sasl && TOKENS.equals(sasl.server().getMechanismName())) {
             return LoginPrincipal.ofToken(sasl.server().getNegotiatedProperty(TOKENS + ".token"), login);
         }
+        // The clients' CA may be somebody else's, who can issue certificates with any name.
+        if (SUPER_USERS.contains(login) && !INNER_LISTENERS.contains(context.listenerName())) {
+            return LoginPrincipal.revoked(login);
+        }
         if (!closed && (connection == null || !connection.login.equals(login))) {
             disconnect();
             connection = Logins.OF_NODE.opened(login, context.clientAddress());
@@ -51,7 +58,7 @@ public final class LoginPrincipalBuilder implements KafkaPrincipalBuilder, Confi
 
     @Override
     public KafkaPrincipal deserialize(byte[] bytes) {
-        return standard.deserialize(bytes);
+        return OpenPrincipal.isSerializedIn(bytes) ? OpenPrincipal.deserialize(bytes) : standard.deserialize(bytes);
     }
 
     @Override

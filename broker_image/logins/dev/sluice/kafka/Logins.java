@@ -4,7 +4,6 @@ import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -26,36 +25,19 @@ import org.apache.kafka.metadata.authorizer.StandardAcl;
 final class Logins {
     static final Logins OF_NODE = new Logins();
 
-    /** One more than a User's status names, so that the operator can tell that there are more. */
-    private static final int MOST_CLIENTS = 21;
-
     private static final String VALID = "Login:";
     private static final Pattern ISSUED = Pattern.compile(".+~[0-9a-f]{8}");
 
-    /** A valid login. Times are those of {@link System#nanoTime}, so that a corrected clock changes nothing. */
+    /** A valid login. */
     static final class Login {
         final String name;
         final String principal;
-        /** When this node learned of the login. */
-        final long known = System.nanoTime();
-        /** When each of the latest clients last closed a connection, the earliest first. */
-        private final Map<InetAddress, Long> left = new LinkedHashMap<>();
+        /** Begins when this node learns of the login. */
+        private final ClientHistory history = new ClientHistory(System.nanoTime());
 
         Login(String name, String principal) {
             this.name = name;
             this.principal = principal;
-        }
-
-        private synchronized void closedBy(InetAddress client) {
-            left.remove(client);
-            left.put(client, System.nanoTime());
-            if (left.size() > MOST_CLIENTS) {
-                left.remove(left.keySet().iterator().next());
-            }
-        }
-
-        private synchronized Map<InetAddress, Long> lastClosed() {
-            return new HashMap<>(left);
         }
     }
 
@@ -100,7 +82,7 @@ final class Logins {
     void closed(Connection connection) {
         Login login = byName.get(connection.login);
         if (login != null) {
-            login.closedBy(connection.client);
+            login.history.closedBy(connection.client);
         }
         open.computeIfPresent(connection.login, (key, all) -> {
             all.remove(connection);
@@ -108,19 +90,9 @@ final class Logins {
         });
     }
 
-    /** The addresses of a login's latest clients, with the nanoseconds since each was connected: 0 if it is now. */
-    List<Map.Entry<String, Long>> clientsOf(Login login) {
-        // Read in the opposite order of closed(), so that a client isn't missed while it leaves.
-        Map<InetAddress, Long> idle = new HashMap<>();
-        open.getOrDefault(login.name, Set.of()).forEach(connection -> idle.put(connection.client, 0L));
-        Map<InetAddress, Long> closed = login.lastClosed();
-        long now = System.nanoTime();
-        closed.forEach((client, at) -> idle.putIfAbsent(client, Math.max(0, now - at)));
-        return idle.entrySet().stream()
-                .map(entry -> Map.entry(entry.getKey().getHostAddress(), entry.getValue()))
-                .sorted(Map.Entry.<String, Long>comparingByValue().thenComparing(Map.Entry.comparingByKey()))
-                .limit(MOST_CLIENTS)
-                .toList();
+    List<String> reportUse(Login login) {
+        Set<Connection> connections = open.getOrDefault(login.name, Set.of());
+        return login.history.report(connections.stream().map(connection -> connection.client).toList());
     }
 
     Set<Login> of(String principal) {
