@@ -216,6 +216,7 @@ class ConditionType(StrEnum):
     PARTITIONS_SPREAD = "PartitionsSpread"
     VOLUMES_CAN_GROW = "VolumesCanGrow"
     LOG_LEVELS_APPLIED = "LogLevelsApplied"
+    OPEN_LISTENERS_SUPPORTED = "OpenListenersSupported"
     PRINCIPALS_MANAGED = "PrincipalsManaged"
     ALL_TOPICS_ARCHIVED = "AllTopicsArchived"
     WITHOUT_GAPS = "WithoutGaps"

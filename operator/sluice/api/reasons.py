@@ -56,6 +56,7 @@ class Reason(StrEnum):
     SETTINGS_NOT_IN_EFFECT = "SettingsNotInEffect"
     LOG_LEVELS_PENDING = "LogLevelsPending"
     LOG_LEVELS_IGNORED = "LogLevelsIgnored"
+    OPEN_LISTENERS_PENDING = "OpenListenersPending"
     GROWING_VOLUMES = "GrowingVolumes"
     VOLUME_LIMIT_NEAR = "VolumeLimitNear"
     VOLUME_LIMIT_REACHED = "VolumeLimitReached"

@@ -43,7 +43,7 @@ async def check_log_levels(
         return []
     levels, type_ = cluster.spec.logging.levels, ConditionType.LOG_LEVELS_APPLIED
     ready = [node for node in observed.view.nodes if node.health is NodeHealth.READY]
-    answers = await _ask_nodes(context, cluster, ready, list_loggers_to_check(levels), read)
+    answers = await ask_nodes_for_loggers(context, cluster, ready, list_loggers_to_check(levels), read)
     verdict = assess_log_levels(levels, answers)
     has_answer = any(answer is not None for answer in answers.values())
     # A node that is stopping, or is slow to answer, doesn't undo what is known about this very spec.
@@ -53,16 +53,17 @@ async def check_log_levels(
     return [conditions.make_condition(type_, verdict.is_applied, verdict.reason, verdict.message)]
 
 
-async def _ask_nodes(
+async def ask_nodes_for_loggers(
     context: Context, cluster: Cluster, nodes: Sequence[NodeState], loggers: Sequence[str], read: ReadLogLevels
 ) -> dict[str, Mapping[str, str] | None]:
+    """The levels of those ``loggers`` that each node has, by node name. None: the node didn't respond."""
     if not nodes:
         return {}
     try:
         settings = (await context.clusters.admin_of(cluster.key)).settings
         of_brokers, of_controllers = settings.ssl_context(), (settings.for_controllers or settings).ssl_context()
     except (KafkaError, ClusterNotReadyError) as error:
-        _LOG.info("%s: can't check the log levels now: %s", cluster.key, error.message)
+        _LOG.info("%s: can't read the nodes' loggers now: %s", cluster.key, error.message)
         return dict.fromkeys(node.name for node in nodes)
 
     async def ask(node: NodeState) -> Mapping[str, str] | None:
@@ -71,7 +72,7 @@ async def _ask_nodes(
             host = names.node_host(cluster.name, cluster.namespace, node.name)
             return await read(f"{host}:{port}", tls, node.id, loggers)
         except KafkaError as error:
-            _LOG.info("%s: can't check the log levels of %s now: %s", cluster.key, node.name, error.message)
+            _LOG.info("%s: can't read the loggers of %s now: %s", cluster.key, node.name, error.message)
             return None
 
     return dict(zip((node.name for node in nodes), await asyncio.gather(*map(ask, nodes)), strict=True))

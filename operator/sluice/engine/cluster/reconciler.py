@@ -37,6 +37,7 @@ from sluice.engine.cluster.node_restarts import restart_next_node
 from sluice.engine.cluster.nodes import keep_running_order
 from sluice.engine.cluster.objects import ClusterObjects, stopped_node_ids
 from sluice.engine.cluster.observation import ensure_nodes, observe_cluster
+from sluice.engine.cluster.open_listener_support import check_open_listener_support
 from sluice.engine.cluster.replicas.cordons import UncordonStopped, uncordon_through_controllers
 from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
@@ -369,6 +370,7 @@ class ClusterReconciler:
         observe_replicas = partial(self._reassignments.observe_replicas, objects, observed, kafka)
         untrusted = await self._untrusted.find(objects, unreachable=bool(kafka.unreachable))
         log_levels = await check_log_levels(self._context, cluster, observed, self._read_levels)
+        support = await check_open_listener_support(self._context, cluster, observed, self._read_levels)
         spread = await objects.attempt_step(self._spread.check(objects, observed.desired, kafka, report.replicas), [])
         advising = self._advisor.advise(cluster, kafka, report.decided, _list_transfers(report), observe_replicas)
         advice = await objects.attempt_step(advising, None)
@@ -376,7 +378,9 @@ class ClusterReconciler:
             if not problem.waiting:
                 self._context.events.publish(cluster, "Warning", problem.reason, problem.message)
         problems = [*objects.problems, *report.lost, *untrusted]
-        return replace(report, lost=problems, log_levels=log_levels, spread=spread, advice=advice)
+        return replace(
+            report, lost=problems, log_levels=log_levels, open_listener_support=support, spread=spread, advice=advice
+        )
 
     async def _advance_restore(self, cluster: Cluster, objects: ClusterObjects, report: ClusterReport) -> RestoreResult:
         """Take the next step of a restore or a standby, which includes its promotion."""

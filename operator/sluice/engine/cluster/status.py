@@ -93,6 +93,7 @@ class ClusterReport:
         spread: conditions on zones and machines whose loss would stop the cluster.
         growth: the condition on volumes that grow automatically, if there are any.
         log_levels: the condition on ``spec.logging``, if the cluster sets that.
+        open_listener_support: the condition on the nodes' classes, if the cluster has an open listener.
         restore: the result of the restore or the standby. None: that step hasn't run yet.
         closure: whether the cluster is closed for a standby. None: that step hasn't run yet.
     """
@@ -108,6 +109,7 @@ class ClusterReport:
     spread: Sequence[Condition] = ()
     growth: Sequence[Condition] = ()
     log_levels: Sequence[Condition] = ()
+    open_listener_support: Sequence[Condition] = ()
     strays: StrayFoldersView = field(default_factory=StrayFoldersView)
     advice: RebalanceAdviceStatus | None = None
     restore: RestoreResult | None = None
@@ -255,6 +257,8 @@ class ClusterReport:
             return LOG_LEVELS_AGAIN
         if kafka.fenced or not view.ready:
             return PROGRESS_AGAIN
+        if any(one.status == "Unknown" for one in self.open_listener_support):
+            return PROGRESS_AGAIN
         if self.leaders_misplaced or self.guarded or not self._are_disks_known:
             return LEADERS_AGAIN
         return READY_AGAIN if kafka.identity.bootstrapped else KAFKA_AGAIN
@@ -287,6 +291,7 @@ def build_cluster_status(cluster: Cluster, report: ClusterReport, now: datetime)
     own = [
         *_principal_conditions(cluster, report.kafka.notes, now),
         *conditions.stamp_conditions(cluster, now, [*report.spread, *report.growth, *report.log_levels]),
+        *conditions.stamp_conditions(cluster, now, report.open_listener_support),
     ]
     observed = build_observed_status(cluster, report).model_copy(update={"conditions": own})
     return complete_status(
@@ -412,6 +417,7 @@ def _with_notes(cluster: Cluster, report: ClusterReport, message: str) -> str:
     kept = [_LOGINS_STAY] if report.kafka.identity.logins and cluster.spec.keys is None else []
     keys = [*report.observed.keys.notes(), *describe_ignored_requests(cluster.annotations, report.observed.keys.status)]
     kept += [one.message for one in report.log_levels if one.reason == Reason.LOG_LEVELS_IGNORED]
+    kept += [one.message for one in report.open_listener_support if one.status == "False"]
     return join_sentences(
         [message, *list_spec_conflicts(cluster.spec), *kept, *keys, *report.observed.drains.notes, *report.notes]
     )

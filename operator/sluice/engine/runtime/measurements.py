@@ -19,7 +19,11 @@ from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.plan.standby.status import update_standby
 
 MEASURED_CONDITIONS: Final[Mapping[str, Sequence[ConditionType]]] = {
-    "MessagingCluster": (ConditionType.VOLUMES_CAN_GROW, ConditionType.LOG_LEVELS_APPLIED),
+    "MessagingCluster": (
+        ConditionType.VOLUMES_CAN_GROW,
+        ConditionType.LOG_LEVELS_APPLIED,
+        ConditionType.OPEN_LISTENERS_SUPPORTED,
+    ),
     "Topic": (
         ConditionType.KEPT_UNTIL_CONSUMED,
         ConditionType.FLOOR_KEPT,

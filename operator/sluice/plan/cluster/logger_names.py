@@ -23,6 +23,7 @@ _NAMED_LOGGERS: Final = (
     "kafka.log.LogCleaner",
     "kafka.request.logger",
     "org.apache.kafka.server.logger.LoggingController",
+    "sluice.open-listeners",
     "state.change.logger",
 )
 """Loggers that a running node lists, although the jars show no class of that name that uses a logger."""

@@ -265,6 +265,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     ),
     Reason.LOG_LEVELS_PENDING: Advice(Severity.NOTE, "nothing, but some nodes may still use their previous log levels"),
     Reason.LOG_LEVELS_IGNORED: Advice(Severity.WARNING, "nothing, but some nodes don't use the log levels in the spec"),
+    Reason.OPEN_LISTENERS_PENDING: Advice(Severity.WARNING, "the clients of a new listener without authentication"),
     Reason.PRINCIPAL_WITHOUT_USER: Advice(
         Severity.WARNING, "nothing, but the revoke command and spec.tenants have no effect on these principals"
     ),
@@ -365,8 +366,9 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
             yield from _diagnose_condition(key, protection, now)
     for risk in filter(None, map(conditions.get, ("PrincipalsManaged", "QuorumSpread", "PartitionsSpread"))):
         yield from _diagnose_condition(key, risk, now)
-    if (levels := conditions.get("LogLevelsApplied")) is not None and levels["status"] != "True":
-        yield from _diagnose_condition(key, levels, now)
+    for of_nodes in filter(None, map(conditions.get, ("LogLevelsApplied", "OpenListenersSupported"))):
+        if of_nodes["status"] != "True":
+            yield from _diagnose_condition(key, of_nodes, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":
         yield from _diagnose_postponed(body, key, ready)
         yield from _diagnose_standby(body, key)
