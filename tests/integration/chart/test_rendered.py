@@ -367,6 +367,13 @@ def test_the_operator_learns_the_resources_of_workers_and_the_dns_domain(helm: H
     assert (settings.worker_resources.given(), settings.cluster_domain) == (resources, "corp.example")
 
 
+@pytest.mark.parametrize(("value", "is_allowed"), [(True, True), (None, True), (False, False)])
+def test_open_listeners_are_forbidden_only_on_request(helm: Helm, value: bool | None, is_allowed: bool) -> None:
+    [container] = operator_pod(helm, {"allowOpenListeners": value})["containers"]
+    settings = Settings.from_environment({entry["name"]: entry.get("value", "chart") for entry in container["env"]})
+    assert settings.allow_open_listeners is is_allowed
+
+
 def test_on_the_hosts_network_it_has_other_ports_finds_services_and_is_admitted_by_address(helm: Helm) -> None:
     peers = [{"ipBlock": {"cidr": "10.0.0.0/16", "except": ["10.0.9.0/24"]}}, {"ipBlock": {"cidr": "fd00::/64"}}]
     values = {
@@ -439,6 +446,7 @@ def test_crds_and_user_roles_can_be_left_to_others(helm: Helm) -> None:
         ({"replays": {"resources": {"requests": {"cpu": 2}, "limits": {"cpu": "1500m"}}}}, "cpu is above its limit"),
         ({"networkPolicy": {"operatorPeers": [{"ipBlock": {"cidr": "10.0.0.1"}}]}}, "cidr"),
         ({"networkPolicy": {"operatorPeers": [{"ipBlock": {"cidr": "10.0.0.0/33"}}]}}, "cidr"),
+        ({"allowOpenListeners": "no"}, "allowOpenListeners"),
         ({"logLevel": "LOUD"}, "logLevel"),
         ({"tracing": {"endpoint": "collector:4317"}}, "endpoint"),
         ({"watchNamespaces": ["Not_a_name"]}, "watchNamespaces"),

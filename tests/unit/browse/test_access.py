@@ -227,6 +227,7 @@ async def test_only_ready_users_whose_own_secret_the_person_may_read_are_usable(
         ("hidden", "you don't have permission to read Secret shop/hidden-kafka"),
         ("pod", "authenticates with a token.*--config"),
         ("legacy", "credentials that Sluice doesn't know.*--config"),
+        ("anonymous", "has no credentials, because it is for listeners without authentication.*--config"),
         ("elsewhere", "belongs to MessagingCluster kafka/other"),
         ("typo", "User shop/typo doesn't exist"),
         ("a/b/c", "write NAME or NAMESPACE/NAME"),
@@ -236,10 +237,25 @@ async def test_a_named_user_that_cannot_serve_is_refused_with_the_remedy(kube: A
     kube.add_user("hidden", "Read")
     kube.add_user("pod", "Read", authentication="ServiceAccount")
     kube.add_user("legacy", "Read", authentication="External")
+    kube.add_user("anonymous", "Read", authentication="None")
     kube.add_user("elsewhere", "Read", cluster="other")
     kube.forbidden = {"hidden-kafka"}
     with pytest.raises(BrowseError, match=said):
         await identify(kube, user=user)
+
+
+async def test_a_user_without_credentials_is_never_chosen_and_a_password_works_without_tls(
+    kube: Any, listener: socket.socket
+) -> None:
+    listener.listen()
+    kube.add_user("anonymous", "Read", authentication="None")
+    with pytest.raises(NoUserError, match="anonymous has no credentials"):
+        await identify(kube)
+    kube.add_user("shop", "Read", authentication="SCRAM-SHA-512")
+    login = {"sasl_mechanism": "SCRAM-SHA-512", "sasl_username": "shop", "sasl_password": "secret"}
+    kube.write_secret(security_protocol="SASL_PLAINTEXT", **login)
+    async with open_session(kube, "shop", DEMO, READ, None) as session:
+        assert (session.settings.security_protocol, session.settings.username) == ("SASL_PLAINTEXT", "shop")
 
 
 async def test_records_are_written_by_the_user_who_may_do_least_unless_one_is_named(

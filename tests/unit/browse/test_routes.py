@@ -8,9 +8,13 @@ import ssl
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime
 from pathlib import Path
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from sluice.browse.broker_port_forwarding import PodRoute
+from sluice.browse.route import open_route
+from sluice.browse.session import NoRouteError
 from sluice.kafka.admin import requests
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
@@ -84,3 +88,16 @@ async def test_admin_requests_go_only_to_a_server_with_the_brokers_name(
         await admin.describe_cluster()
     await admin.close()
     assert not route.handshakes
+
+
+@pytest.mark.parametrize(
+    ("tls", "refusal", "is_forwarded"), [(True, None, False), (False, None, True), (False, NoRouteError("no"), False)]
+)
+async def test_without_tls_a_name_inside_kubernetes_is_trusted_only_if_there_is_no_port_forward(
+    monkeypatch: pytest.MonkeyPatch, tls: bool, refusal: Exception | None, is_forwarded: bool
+) -> None:
+    monkeypatch.setattr("sluice.browse.route.find_direct_obstacle", AsyncMock(return_value=None))
+    monkeypatch.setattr(PodRoute, "survey", AsyncMock(side_effect=refusal))
+    inside = ConnectionSettings(("demo-plain-bootstrap.shop.svc:9092",), tls=tls)
+    async with open_route(Mock(), Mock(), inside) as settings:
+        assert (settings.route is not None) == is_forwarded

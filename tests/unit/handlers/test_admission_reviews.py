@@ -14,6 +14,7 @@ from sluice.handlers.admission_server import VALIDATION_PATHS, make_review_callb
 from sluice.kube.errors import InvalidError
 from sluice.plan.admission_verdict import AdmissionVerdict
 from tests.unit.engine.bodies import topic
+from tests.unit.engine.cluster.clusters import make_cluster_body
 from tests.unit.engine.world import World
 from tests.unit.handlers.watch_events import TOPIC_SPEC, body
 
@@ -73,6 +74,24 @@ async def test_a_class_that_was_applied_a_moment_ago_counts_before_the_watch_tel
     cluster["spec"]["retention"]["classes"].append({"name": "new", "keep": "1d"})
     world.kubernetes.put(cluster)
     assert (await answer(edge, object=classed))["allowed"]
+
+
+async def test_the_webhook_applies_the_charts_ban_on_open_listeners(world: World) -> None:
+    listener = {"name": "plain", "port": 9092, "authentication": "None", "user": "legacy"}
+    cluster = make_cluster_body(listeners=[listener], keys={})
+    for is_allowed in (True, False):
+        edge = index_and_admission_dispatch.Dispatcher(
+            world.context.index, Mock(), Mock(), Mock(), allow_open_listeners=is_allowed
+        )
+        response = await answer(edge, webhook="validate-messagingclusters", object=cluster)
+        assert response["allowed"] is is_allowed
+    assert "allowOpenListeners" in response["status"]["message"]
+
+
+async def test_a_listener_in_kafkas_words_is_refused_with_sluices() -> None:
+    cluster = make_cluster_body(listeners=[{"name": "plain", "port": 9092, "authentication": "PLAINTEXT"}])
+    response = await answer(Edge(), webhook="explain-types", object=cluster)
+    assert response["status"]["message"].endswith("set authentication: None and tls: false")
 
 
 async def test_a_dry_run_is_only_warned_of_other_objects(
