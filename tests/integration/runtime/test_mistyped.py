@@ -69,5 +69,8 @@ async def test_settings_get_their_quotes_and_times_a_remedy_and_without_an_opera
                 for _ in range(2):
                     applied = await kube.apply(body(kind, spec, f"c{number}"))
                     assert (applied["spec"]["config"], applied["metadata"]["generation"]) == (stored, 1)
+            in_kafkas_words = {"name": "plain", "port": 9092, "authentication": "PLAINTEXT"}
+            with pytest.raises(InvalidError, match="set authentication: None and tls: false"):
+                await kube.create(body("MessagingCluster", {**POOLS, "listeners": [in_kafkas_words]}))
             await front.close()
             assert not await explains()

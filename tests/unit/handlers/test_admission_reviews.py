@@ -79,12 +79,11 @@ async def test_a_class_that_was_applied_a_moment_ago_counts_before_the_watch_tel
 async def test_the_webhook_applies_the_charts_ban_on_open_listeners(world: World) -> None:
     listener = {"name": "plain", "port": 9092, "authentication": "None", "user": "legacy"}
     cluster = make_cluster_body(listeners=[listener], keys={})
-    for is_allowed in (True, False):
-        edge = index_and_admission_dispatch.Dispatcher(
-            world.context.index, Mock(), Mock(), Mock(), allow_open_listeners=is_allowed
-        )
-        response = await answer(edge, webhook="validate-messagingclusters", object=cluster)
-        assert response["allowed"] is is_allowed
+    index, nobody = world.context.index, Mock()
+    assert not index_and_admission_dispatch.Dispatcher(index, nobody, nobody, nobody).review(cluster, None).refusals
+    edge = index_and_admission_dispatch.Dispatcher(index, nobody, nobody, nobody, allow_open_listeners=False)
+    response = await answer(edge, webhook="validate-messagingclusters", object=cluster)
+    assert not response["allowed"]
     assert "allowOpenListeners" in response["status"]["message"]
 
 

@@ -16,6 +16,7 @@ from sluice.plan.cluster.former_listeners import list_listener_statuses
 from sluice.plan.cluster.listener_security import ListenerSecurity, find_changing_listeners, read_listener_security
 from sluice.plan.cluster.listeners import choose_worker_listener, find_listener_status, listener_for
 from sluice.plan.cluster.token_listeners import broker_settings
+from sluice.plan.crd_validation import find_broken_rules
 from sluice.plan.manifest_check import store_manifest
 from tests.unit.engine.cluster.clusters import make_cluster, make_cluster_body
 
@@ -211,5 +212,6 @@ def test_a_change_of_protection_gets_a_warning(old, new, words):
 )
 def test_a_listener_as_people_write_it_gets_the_remedy(fields, remedy):
     body = make_cluster_body(listeners=[TLS | fields], keys={})
-    _, (finding,) = store_manifest({"apiVersion": "sluice.dev/v1alpha1", **body})
+    stored, findings = store_manifest({"apiVersion": "sluice.dev/v1alpha1", **body})
+    (finding,) = findings or find_broken_rules(stored, None)
     assert remedy in finding.message
