@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -13,6 +13,7 @@ from pathlib import Path
 from e2e.support.objects import CALM
 from e2e.support.waiting import wait_until
 from sluice.api.cluster import NodePool, Role, Storage
+from sluice.api.listener import Listener
 from sluice.api.user import AuthenticationType
 from sluice.engine.cluster.controllers import WantedController
 from sluice.kafka.admin.client import KafkaAdmin
@@ -27,6 +28,7 @@ from tests.support.processes import Process, free_port
 
 TLS_FILES = ("keystore.pem", "cluster-ca.pem", "clients-ca.pem")
 POOL = NodePool(name="nodes", roles=[Role.BROKER, Role.CONTROLLER], replicas=3, storage=Storage(size="1Gi"))
+_SEPARATE_ROLES = (Role.CONTROLLER, Role.BROKER)
 LATER = NodePool(name="later", roles=[Role.CONTROLLER], replicas=1, storage=Storage(size="1Gi"))
 
 
@@ -65,6 +67,10 @@ class RunningNode:
         """Process number of Kafka, which the first process has started."""
         (java,) = self.container.children()
         return java
+
+    def count_starts(self) -> int:
+        """The number of times that Kafka has started completely."""
+        return self.log.read_text(errors="replace").count("Kafka Server started")
 
     def start(self) -> None:
         """Start its container, without waiting."""
@@ -141,6 +147,9 @@ def lay_out(
     later: int = 0,
     tokens: Mapping[str, str] | None = None,
     calm: bool = True,
+    separate: bool = False,
+    listeners: Sequence[Listener] = (),
+    logins: bool = False,
 ) -> RunningCluster:
     """Nodes that aren't started yet.
 
@@ -152,30 +161,35 @@ def lay_out(
         later: how many controllers are there that have no vote at first.
         tokens: settings of further listeners, which take tokens.
         calm: whether they have the settings with which idle nodes use little CPU.
+        separate: whether each of the ``combined`` nodes is two nodes instead, a controller and a broker.
+        listeners: further listeners, which need no certificates of clients.
+        logins: whether all nodes have Sluice's classes for logins.
     """
     now = datetime.now(UTC)
     cluster = RunningCluster(
         folder, version, pki.make_authority("cluster CA", now), pki.make_authority("clients CA", now)
     )
     pools = [POOL.model_copy(update={"replicas": combined})]
+    if separate:
+        pools = [pools[0].model_copy(update={"name": role.value, "roles": [role]}) for role in _SEPARATE_ROLES]
     made = identity.make_identity("demo", "here", pools, version, kafka_uuid)
     if later:
         pools.append(LATER.model_copy(update={"replicas": later}))
     nodes = identity.nodes_of("demo", "here", pools, identity.assign_first_ids(made.pools, pools))
     further = sorted({key.split(".")[2].upper() for key in tokens or () if key.startswith("listener.name.")})
-    ports = {
-        node.id: {name: free_port() for name in ("CONTROLLER", "REPLICATION", "TLS", "SCRAM", "metrics", *further)}
-        for node in nodes
-    }
+    port_names = ["CONTROLLER", "REPLICATION", "TLS", "SCRAM", "metrics", *further]
+    port_names += [listener.name.upper() for listener in listeners]
+    ports = {node.id: {name: free_port() for name in port_names} for node in nodes}
     voters = ",".join(f"{i}@127.0.0.1:{ports[i]['CONTROLLER']}:{name}" for i, name in made.directories.items())
     (folder / "identity").mkdir()
     for key, value in replace(made, initial_controllers=voters).data().items():
         (folder / "identity" / key).write_text(value)
     shared = ClusterConfig(
-        controllers=[f"127.0.0.1:{ports[node.id]['CONTROLLER']}" for node in nodes],
+        controllers=[f"127.0.0.1:{ports[node.id]['CONTROLLER']}" for node in nodes if node.is_controller],
         brokers=combined,
         config={"num.network.threads": "2", "offsets.topic.num.partitions": "4", **(config or {})},
         tokens=tokens or {},
+        logins=logins,
     )
     for node in nodes:
         home = folder / str(node.id)
@@ -185,13 +199,14 @@ def lay_out(
         contents = (pair.key_pem + pair.cert_pem, cluster.cluster_ca.cert_pem, cluster.clients_ca.cert_pem)
         for name, content in zip(TLS_FILES, contents, strict=True):
             (home / "tls" / name).write_text(content)
-        endpoints = [_endpoint("CONTROLLER", ports[node.id])]
+        endpoints = [_endpoint("CONTROLLER", ports[node.id])] if node.is_controller else []
         if node.is_broker:
             endpoints += [
                 _endpoint("REPLICATION", ports[node.id]),
                 _endpoint("TLS", ports[node.id], truststore="clients-ca.pem"),
                 _endpoint("SCRAM", ports[node.id], AuthenticationType.SCRAM_SHA_512, None),
                 *(_endpoint(name, ports[node.id], AuthenticationType.OIDC, None) for name in further),
+                *(_client_endpoint(listener, ports[node.id]) for listener in listeners),
             ]
         layout = NodeLayout(str(home / "tls"), str(home / "volume" / "data"), ports[node.id]["metrics"])
         properties = broker_config.server_properties(node, endpoints, shared, layout)
@@ -209,6 +224,11 @@ def _endpoint(
     truststore: str | None = "cluster-ca.pem",
 ) -> Endpoint:
     return Endpoint(name, ports[name], f"127.0.0.1:{ports[name]}", authentication, truststore)
+
+
+def _client_endpoint(listener: Listener, ports: dict[str, int]) -> Endpoint:
+    endpoint = _endpoint(listener.name.upper(), ports, listener.authentication, None)
+    return replace(endpoint, tls=listener.uses_tls)
 
 
 @contextmanager

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from ssl import SSLContext
 
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.log_levels import read_log_levels
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.tls_handshake import Handshake, shake_hands
 from sluice.kube import pki
@@ -15,7 +18,7 @@ from sluice.manifests.metadata import decode_secret
 from tests.integration.support.world import World
 from tests.support.configured_kafka import RunningCluster
 
-LISTENERS = {9091: "REPLICATION", 9093: "TLS", 9094: "SCRAM"}
+LISTENERS = {9090: "CONTROLLER", 9091: "REPLICATION", 9093: "TLS", 9094: "SCRAM"}
 
 
 class Loopback:
@@ -25,7 +28,8 @@ class Loopback:
         self.world, self.kafka = world, kafka
 
     def settings(self, settings: ConnectionSettings) -> ConnectionSettings:
-        servers = tuple(f"127.0.0.1:{node.ports['REPLICATION']}" for node in self.kafka.nodes.values())
+        brokers = [node for node in self.kafka.nodes.values() if "REPLICATION" in node.ports]
+        servers = tuple(f"127.0.0.1:{node.ports['REPLICATION']}" for node in brokers)
         return replace(settings, bootstrap_servers=servers)
 
     def connect(self, settings: ConnectionSettings) -> KafkaAdmin:
@@ -34,6 +38,14 @@ class Loopback:
     async def shake_hands(self, host: str, port: int, cert_pem: str, key_pem: str) -> Handshake:
         node = self.kafka.nodes[int(host.split("-")[2])]
         return await shake_hands("127.0.0.1", node.ports[LISTENERS[port]], cert_pem, key_pem)
+
+    async def read_loggers(
+        self, address: str, tls: SSLContext | None, node: int, loggers: Sequence[str]
+    ) -> dict[str, str]:
+        port = self.kafka.nodes[node].ports[LISTENERS[int(address.rpartition(":")[2])]]
+        if tls is not None:
+            tls.check_hostname = False  # a controller's certificate has no address on loopback
+        return await read_log_levels(f"127.0.0.1:{port}", tls, node, loggers)
 
     async def secret(self, name: str) -> dict[str, str]:
         return decode_secret(await self.world.as_user.get("v1", "Secret", self.world.namespace, f"demo-{name}"))

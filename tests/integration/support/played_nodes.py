@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 from typing import Any, cast
 
@@ -16,6 +16,7 @@ from sluice.kube.pki import certificates_in
 from sluice.manifests import names
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.cluster.broker_config import keystore_file
+from sluice.plan.cluster.open_listener_support import SUPPORT_LOGGER
 from tests.integration.support.played_kafka import PlayedKafka
 
 Body = dict[str, Any]
@@ -50,6 +51,10 @@ class PlayedNodes:
         assert cluster is not None
         listeners = {one["port"]: one["name"] for one in cluster["spec"]["listeners"]}
         return Handshake(certificates_in(files[keystore_file(listeners.get(port, "replication"))])[0])
+
+    async def read_loggers(self, _address: str, _tls: object, _node: int, _loggers: Sequence[str]) -> dict[str, str]:
+        """A played node supports listeners without authentication."""
+        return {SUPPORT_LOGGER: "INFO"}
 
     async def play_kubelet(self) -> None:
         """StatefulSet controller and kubelet: a pod for each StatefulSet, from its template, ready at once."""

@@ -19,6 +19,7 @@ from sluice.api.base import API_VERSION, ClusterReference
 from sluice.api.objects import KINDS, Cluster, Key, key_of
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.cluster.keys.broker_certificate_secrets import ShakeHands
+from sluice.engine.cluster.log_levels import ReadLogLevels
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.cluster.replicas.cordons import uncordon_through_controllers
 from sluice.engine.erasure.reconciler import ErasureReconciler
@@ -33,6 +34,7 @@ from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.log_levels import read_log_levels
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.tls_handshake import shake_hands
 from sluice.kube.client import Kube
@@ -115,6 +117,7 @@ class World:
         self.settings = Settings(namespace=namespace if bootstrap else "sluice-system", identity="test")
         self.connect: Callable[[ConnectionSettings], KafkaAdmin] = KafkaAdmin
         self.shake_hands: ShakeHands = shake_hands
+        self.read_loggers: ReadLogLevels = read_log_levels
         self.controllers: list[str] = []
         """Addresses of real controllers, if only the pods are played."""
         self.reconcilers: dict[str, Reconciler] = {}
@@ -132,6 +135,7 @@ class World:
         self.nodes = PlayedNodes(self.as_user, self.namespace, lambda: self.now, self.fence)
         if self._is_played:
             self.connect, self.shake_hands = self.nodes.connect, self.nodes.shake_hands
+            self.read_loggers = self.nodes.read_loggers
         self.restart_operator()
         return self
 
@@ -174,7 +178,7 @@ class World:
         read_recovery = no_recovery if self._is_played else read_log_recovery
         makers: dict[str, Callable[[Context], Reconciler]] = {
             "MessagingCluster": lambda context: ClusterReconciler(
-                context, self.probing, read, self.shake_hands, read_recovery, self._uncordon_stopped
+                context, self.probing, read, self.shake_hands, read_recovery, self._uncordon_stopped, self.read_loggers
             ),
             "Topic": TopicReconciler,
             "User": UserReconciler,
