@@ -208,6 +208,7 @@ SUITES: Final = (
             *_scenarios("test_keys.py"),
         ),
     ),
+    Suite("listeners", tests=_integration("listeners/")),
     Suite("retention", tests=_integration("retention/")),
     Suite("groups", tests=(*_integration("group/"), *_scenarios("test_groups.py"))),
     Suite("archive", tests=(*_integration("archive/"), *_scenarios("test_archive.py", "test_disaster.py"))),
