@@ -956,10 +956,13 @@ webhooks:
       port: 443
   failurePolicy: Ignore
   matchConditions:
-  - name: lacks-quotes-or-a-time-zone
+  - name: has-a-mistyped-value
     expression: has(object.spec) && (['config', 'allowShorterRetention'].exists(field, field in object.spec && object.spec[field].exists(key,
       type(object.spec[field][key]) == bool || type(object.spec[field][key]) == double || type(object.spec[field][key]) ==
-      list)) || (has(object.spec.startPosition) && has(object.spec.startPosition.time) && !object.spec.startPosition.time.matches('([Zz]|[+-][0-9]{2}:[0-9]{2})$')))
+      list)) || (has(object.spec.listeners) && object.spec.listeners.exists(listener, (has(listener.type) && !(listener.type
+      in ['ClusterIP', 'NodePort', 'LoadBalancer', 'TLSRoute'])) || (has(listener.authentication) && !(listener.authentication
+      in ['TLS', 'SCRAM-SHA-512', 'ServiceAccount', 'OIDC', 'None'])))) || (has(object.spec.startPosition) && has(object.spec.startPosition.time)
+      && !object.spec.startPosition.time.matches('([Zz]|[+-][0-9]{2}:[0-9]{2})$')))
   matchPolicy: Equivalent
   namespaceSelector:
     matchExpressions:
