@@ -4141,6 +4141,62 @@ spec:
                   - bootstrapServers
                   type: object
                 type: array
+              openListeners:
+                description: Listeners without authentication, and the clients that still use them.
+                items:
+                  description: A listener without authentication, and its use.
+                  properties:
+                    name:
+                      description: Name of the listener.
+                      type: string
+                    user:
+                      description: The User object that the listener names.
+                      type: string
+                    closed:
+                      type: string
+                      description: The reason that the listener allows nothing. Missing while the User's ACLs apply.
+                    servedSince:
+                      format: date-time
+                      type: string
+                      description: Since when all brokers are known to have the listener. Missing on a standby and during
+                        a restore, because the clients use another cluster then.
+                    clients:
+                      items:
+                        description: A client that has connected to an open listener.
+                        properties:
+                          address:
+                            description: The client's address, as brokers see it.
+                            type: string
+                          lastUsed:
+                            format: date-time
+                            type: string
+                            description: When the client was last connected, to the minute. Missing if that was in the last
+                              ten minutes. If brokers no longer report the client, this is the time at which Sluice noticed
+                              that.
+                        required:
+                        - address
+                        type: object
+                      type: array
+                      description: Clients that were connected in the last week. Lists at most 20, the most recent first.
+                    moreClients:
+                      type: boolean
+                      description: True if brokers have seen more clients in the last week than `clients` lists.
+                    unusedSince:
+                      format: date-time
+                      type: string
+                      description: No client has been connected since this time. A broker forgets its clients when it restarts,
+                        so this is never earlier than the last start of a broker, or than `servedSince`. Missing while the
+                        listener is in use, and while a broker doesn't respond.
+                    confirmedAt:
+                      format: date-time
+                      type: string
+                      description: When all brokers last confirmed that the listener has been unused for a week. Updated every
+                        hour. Missing if it hasn't been unused for that long.
+                  required:
+                  - name
+                  - user
+                  type: object
+                type: array
               storage:
                 description: Usage of the brokers' disks. Sluice updates this field when a disk becomes nearly full, and when
                   the disk has enough free space again. A broker has no entry while Sluice can't measure its disk.

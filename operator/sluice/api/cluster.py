@@ -40,6 +40,7 @@ from sluice.api.node_pool import NodePool as NodePool
 from sluice.api.node_pool import Storage as Storage
 from sluice.api.node_requests import DRAIN_ANNOTATION, NodeDrain
 from sluice.api.node_restart import RESTART_ANNOTATION, RequestedRestart
+from sluice.api.open_listeners import OpenListenerStatus
 from sluice.api.placement import REBALANCE_ANNOTATION, Rebalance, Transfer
 from sluice.api.pods import CLUSTER_RULES
 from sluice.api.pods import PodTemplate as PodTemplate
@@ -435,6 +436,9 @@ class MessagingClusterStatus(Status):
         "this list, so that a mistake in a later change doesn't remove another broker.",
     )
     listeners: list[ListenerStatus] = Field(default_factory=list, description="Addresses of the listeners.")
+    open_listeners: list[OpenListenerStatus] = Field(
+        default_factory=list, description="Listeners without authentication, and the clients that still use them."
+    )
     storage: list[BrokerStorage] = Field(
         default_factory=list,
         description="Usage of the brokers' disks. Sluice updates this field when a disk becomes nearly full, and when "

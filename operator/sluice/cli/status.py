@@ -30,9 +30,11 @@ from sluice.plan.browse.cluster_view import ClusterSummary, describe_listener, s
 from sluice.plan.browse.group_views import GroupListing
 from sluice.plan.browse.object_views import summarise_object
 from sluice.plan.doctor.object_advice import is_finished, is_standing_by
+from sluice.plan.doctor.open_listeners import read_open_listeners
 from sluice.plan.doctor.rebalance_advice import diagnose_imbalance
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import format_duration
+from sluice.plan.user.open_listener_use import describe_listener_use
 
 LAG_SECONDS: Final = 5.0
 """Time that Kafka has to tell the lag of all groups."""
@@ -133,8 +135,17 @@ async def _format_clusters(kube: Kube, bodies: Sequence[Body]) -> list[str]:
         if body is not None:  # otherwise its objects say that it is missing
             summary = summarise_cluster(body, datetime.now(UTC), await _read_ca_expiry(kube, body))
             fields = format_fields(_describe_cluster(summary, with_troubles=key not in own))
-            sections.append("\n".join([fields, *_format_advice(body)]))
+            sections.append("\n".join([fields, *_format_open_listeners(body), *_format_advice(body)]))
     return sections
+
+
+def _format_open_listeners(cluster: Body) -> Iterator[str]:
+    """The lines on each listener without authentication: its clients, and the reason if it allows nothing."""
+    for status in read_open_listeners(cluster):
+        use = describe_listener_use(status, datetime.now(UTC))
+        yield format_fields([("Open listener", f"{status.name} (User {status.user}): {use}")])
+        if status.closed is not None:
+            yield format_fields([("", f"{status.name} allows nothing: {status.closed}")])
 
 
 def _format_advice(cluster: Body) -> Iterator[str]:

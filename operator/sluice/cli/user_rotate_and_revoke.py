@@ -21,8 +21,10 @@ from sluice.kube.errors import ForbiddenError
 from sluice.plan.read_only import is_read_only
 from sluice.plan.text import join_some, name_items
 from sluice.plan.times import format_duration, format_time
+from sluice.plan.user.acl_and_quota_changes import has_no_credentials
 from sluice.plan.user.external_rotation import explain_rotation_wait
 from sluice.plan.user.old_login_removal import describe_use, recent_clients
+from sluice.plan.user.open_listeners import describe_missing_credentials, list_naming_listeners
 from sluice.plan.user.rotation import explain_needless_rotation, explain_unrotatable, key_policy
 from sluice.plan.user.user_provided_password import describe_source
 
@@ -82,6 +84,8 @@ async def _cluster(kube: Kube, user: User) -> Cluster | None:
 
 def explain_refused_request(user: User, cluster: Cluster | None, *, revoke: bool) -> str | None:
     """The reason that the operator would refuse to rotate or revoke the User's credentials; None if none is known."""
+    if has_no_credentials(user.spec):
+        return describe_missing_credentials(user, list_naming_listeners(cluster, user) if cluster else [])
     if user.paused and not revoke:
         return f"the User is paused: remove its {PAUSED_ANNOTATION} annotation first"
     if cluster is None:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from sluice.api.base import ConditionType
 from sluice.api.objects import KINDS, Key, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import call_in_chunks
@@ -152,7 +153,11 @@ def access_fields(cluster: Body | None) -> object:
     answers = ready.get("reason") != Reason.KAFKA_UNREACHABLE.value
     runs = any(node.get("ready") for node in status.get("nodes") or ())
     deadlines = [((status.get("keys") or {}).get(subject) or {}).get(field) for subject, field in _DEADLINES]
-    return _terms_of_use(cluster), answers, runs, spec.get("listeners"), status.get("listeners"), deadlines
+    conditions = status.get("conditions") or ()
+    support = [
+        entry.get("status") for entry in conditions if entry.get("type") == ConditionType.OPEN_LISTENERS_SUPPORTED
+    ]
+    return _terms_of_use(cluster), answers, runs, spec.get("listeners"), status.get("listeners"), deadlines, support
 
 
 def is_settled(user: Body) -> bool:

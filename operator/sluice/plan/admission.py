@@ -69,7 +69,7 @@ from sluice.plan.text import format_count
 from sluice.plan.topic import retention_classes
 from sluice.plan.topic.full_scan import find_retained_ids
 from sluice.plan.user.ineffective_acls import check_user_acls
-from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name
+from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name, explain_unusable_none
 from sluice.plan.window import admission as window_admission
 from sluice.versions import KAFKA_VERSIONS
 
@@ -319,6 +319,8 @@ def _check_user(body: Body, spec: UserSpec, cluster: Cluster | None) -> Iterator
     if (why := explain_refused_name(spec, spec.user_name or body["metadata"]["name"])) is not None:
         yield why
     yield from list_window_errors(spec.restart_windows or (), "restartWindows")
+    if cluster is not None and (why := explain_unusable_none(spec, body["metadata"]["namespace"], cluster)):
+        yield why
     elsewhere = cluster is not None and body["metadata"]["namespace"] != cluster.namespace
     if elsewhere and (why := explain_foreign_user(spec)) is not None:
         yield why

@@ -28,6 +28,7 @@ from sluice.engine.replay.identity import REPLAY_WORKERS
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.open_listener_watch import OpenListenerWatch
 from sluice.engine.user.orphaned_principals import OrphanedAccess
 from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
@@ -52,6 +53,7 @@ class RunningKafka:
         self.disks = DiskMonitor(context)
         self._leftovers = [OrphanedCredentials(context, kind) for kind in (REPLAY_WORKERS, ARCHIVE_WORKERS)]
         self._orphans = OrphanedAccess(context)
+        self._open_listeners = OpenListenerWatch(context)
         self._silent_since: dict[Key, datetime] = {}
 
     def forget(self, key: Key) -> None:
@@ -65,6 +67,7 @@ class RunningKafka:
     async def sync(self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster) -> KafkaView:
         """Read Kafka's state, and update voters, broker config and feature levels, for as long as Kafka answers."""
         view = KafkaView(observed.identity, observed.away, notes=self._orphans.recall_notes(cluster))
+        view = replace(view, open_listeners=self._open_listeners.report_unchecked(cluster))
         if not any(node.broker and node.health is NodeHealth.READY for node in observed.view.nodes):
             self.disks.clear_metrics(cluster.key)
             return view
@@ -86,6 +89,8 @@ class RunningKafka:
                 for change in votes.changes:
                     self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
                 view, quorum = replace(view, votes=votes), votes.quorum
+            with objects.attempt():
+                view = replace(view, open_listeners=await self._open_listeners.check(cluster, admin))
             brokers = observed.desired.count_brokers_for_defaults(cluster.spec)
             config = await apply_dynamic_config(self._context, cluster, admin, brokers, serving)
             view = replace(view, rates=config.rates, problems=config.problems)

@@ -85,6 +85,7 @@ from sluice.kafka.errors import KafkaError
 from sluice.kafka.log_levels import read_log_levels
 from sluice.kafka.tls_handshake import shake_hands
 from sluice.observability.node_metrics import read_log_recovery, read_node
+from sluice.plan.cluster.closed_listeners import warn_of_closed_listeners
 from sluice.plan.cluster.external_pod_mutations import warn_of_small_limits
 from sluice.plan.cluster.unknown_brokers import warn_of_unknown_brokers
 from sluice.plan.cluster.zones import warn_of_uneven_pools
@@ -356,6 +357,7 @@ class ClusterReconciler:
             *warn_of_longer_retention(self._context, objects.cluster),
             *kafka.notes,
             *kafka.warnings,
+            *warn_of_closed_listeners(kafka.open_listeners),
             *observed.notes,
             *warn_of_small_limits(objects.all("Pod"), objects.all("StatefulSet")),
             *warn_of_uneven_pools(desired.nodes, desired.leaving),

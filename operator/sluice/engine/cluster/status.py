@@ -357,6 +357,7 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         listeners=list_listener_statuses(
             cluster.spec.listeners, before.listeners, desired.addresses, desired.served, desired.changing_listeners
         ),
+        open_listeners=list(kafka.open_listeners),
         storage=add_full_disks(disks, full),
         volumes=before.volumes,
         stray_folders=limit_listed_folders(report.strays.entries),

@@ -12,6 +12,7 @@ from sluice.api.certificates import NOUNS, KeysStatus, Subject
 from sluice.api.cluster import MessagingClusterSpec, NodeStatus
 from sluice.api.failover import UncleanElectionRecord
 from sluice.api.node_requests import NodeDrain
+from sluice.api.open_listeners import OpenListenerStatus
 from sluice.api.placement import Transfer
 from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
@@ -300,6 +301,7 @@ class KafkaView:
         finalized: value of the finalize annotation, once the feature levels are raised.
         problems: parts of the spec that aren't done.
         notes: sentences for the condition, on principals without a User.
+        open_listeners: the status of the listeners without authentication.
         unreachable: why Kafka doesn't answer; empty if it does, or wasn't asked.
         brief_outage: a ready cluster has been unreachable for a moment only, so the status doesn't say it yet.
         may_answer: the outage is still too short to restart a node without asking Kafka.
@@ -325,6 +327,7 @@ class KafkaView:
     finalized: str | None = None
     problems: Sequence[Problem] = ()
     notes: Sequence[str] = ()
+    open_listeners: Sequence[OpenListenerStatus] = ()
     unreachable: str = ""
     brief_outage: bool = False
     may_answer: bool = False

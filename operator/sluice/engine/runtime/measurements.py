@@ -13,6 +13,7 @@ from sluice.api.base import Condition, ConditionType, Status
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.api.deleted_topic import DeletedTopicStatus
 from sluice.api.group import ConsumerGroupStatus
+from sluice.api.open_listeners import OpenListenerStatus
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayJobStatus, ReplayPhase
 from sluice.api.restore import RestorePhase, RestoreStatus
@@ -84,8 +85,18 @@ def clear_measured_fields(status: Status) -> Status:
             progress = progress.model_copy(update={"records_per_second": 0, "seconds_left": None})
             return status.model_copy(update={"progress": progress})
         case MessagingClusterStatus():
-            return status.model_copy(update={"brokers": None, "storage": [], "restore": _clear_restore(status.restore)})
+            cleared = {
+                "brokers": None,
+                "storage": [],
+                "open_listeners": [_clear_use(listener) for listener in status.open_listeners],
+                "restore": _clear_restore(status.restore),
+            }
+            return status.model_copy(update=cleared)
     return status
+
+
+def _clear_use(listener: OpenListenerStatus) -> OpenListenerStatus:
+    return listener.model_copy(update=dict.fromkeys(("clients", "more_clients", "unused_since", "confirmed_at")))
 
 
 def _clear_restore(restore: RestoreStatus | None) -> RestoreStatus | None:

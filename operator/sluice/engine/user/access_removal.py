@@ -29,6 +29,7 @@ from sluice.engine.user.acls_and_quotas import (
     require_known_passwords,
 )
 from sluice.engine.user.deletion import delete_principal, secrets_of
+from sluice.engine.user.listener_marks import close_listeners_of, list_kept_listeners
 from sluice.engine.user.revocation import UserRevocation
 from sluice.engine.user.secret import disown_secret
 from sluice.engine.user.step_values import UserScan
@@ -44,6 +45,7 @@ from sluice.plan.user import rotation, tokens
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, acl_changes, gives_up_rights, principal, user_name
 from sluice.plan.user.adoption import PrincipalOrigin, origin_by_status
 from sluice.plan.user.external_rotation import acls_for, allowing_acls, principals_of
+from sluice.plan.user.open_listeners import may_have_lost_listener
 
 logger = logging.getLogger(__name__)
 
@@ -118,6 +120,7 @@ class AccessRemoval:
             _revocation_due(cluster, user)
             or tenancy.of(user.namespace)
             or tokens.withdrawn_claim(cluster, user)
+            or may_have_lost_listener(cluster, user, list_kept_listeners(self._context, cluster, user))
             or self._gives_up_rights(user)
         )
 
@@ -130,6 +133,8 @@ class AccessRemoval:
 
         async def take_from(user: User) -> None:
             state = observed[user.key]
+            kept = list_kept_listeners(self._context, cluster, user)
+            await close_listeners_of(self._context, cluster, admin, user, state, kept)
             if asked := _revocation_due(cluster, user):
                 await require_known_passwords(admin, user, state)
                 self._revocations[user.key] = await UserRevocation.begin(

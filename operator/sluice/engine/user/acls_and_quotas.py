@@ -22,7 +22,15 @@ from sluice.plan.kafka_types import AclBinding
 from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls
 from sluice.plan.user import acl_and_quota_changes, external_rotation
-from sluice.plan.user.acl_and_quota_changes import AclChanges, ObservedUser, acl_changes, principal, user_name
+from sluice.plan.user.acl_and_quota_changes import (
+    AclChanges,
+    ObservedUser,
+    acl_changes,
+    has_no_credentials,
+    principal,
+    user_name,
+)
+from sluice.plan.user.listener_marks import ListenerMark, marks_in, marks_principal
 from sluice.plan.user.login_names import (
     ID_BYTES,
     LastRevocation,
@@ -36,6 +44,7 @@ from sluice.plan.user.login_names import (
     revocations_in,
     revocations_principal,
 )
+from sluice.plan.user.open_listeners import list_markable_listeners
 from sluice.plan.user.scram import PLACEHOLDER_ITERATIONS, SCRAM, has_own_mark, scram_mechanisms
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl, subjects_in, subjects_principal
 
@@ -53,10 +62,10 @@ async def observe_users(admin: KafkaAdmin, users: Sequence[User], cluster: Clust
         _unless_refused(admin.describe_user_quotas(who)),
     )
     if cluster.status.logins and acls is not None and len(who) == 1:
-        marks = [
-            admin.describe_acls(of(who[0])) for of in (logins_principal, subjects_principal, revocations_principal)
-        ]
-        acls = acls.union(*await asyncio.gather(*marks))
+        markers = [logins_principal(who[0]), subjects_principal(who[0]), revocations_principal(who[0])]
+        if list_markable_listeners(cluster) or any(has_no_credentials(user.spec) for user in users):
+            markers.append(marks_principal(who[0]))
+        acls = acls.union(*await asyncio.gather(*map(admin.describe_acls, markers)))
     by_principal = _by_principal(acls)
     logins = {name: logins_in(name, by_principal.get(logins_principal(name), ())) for name in who}
     if further := sorted({login for name in who for login in logins[name] if login != name}):
@@ -70,6 +79,7 @@ async def observe_users(admin: KafkaAdmin, users: Sequence[User], cluster: Clust
             revoked=revocation_acl(name) in (acls or ()),
             revocations=revocations_in(name, by_principal.get(revocations_principal(name), ())),
             subjects=subjects_in(name, by_principal.get(subjects_principal(name), ())),
+            listeners=[mark.listener for mark in marks_in(by_principal.get(marks_principal(name), ()))],
             passwords_unread=passwords_unread,
             quotas_unread=quotas_unread,
         )
@@ -257,7 +267,8 @@ async def end_principal(admin: KafkaAdmin, login: str, observed: ObservedUser, *
 
 
 async def remove_access(admin: KafkaAdmin, name: str, observed: ObservedUser) -> None:
-    """Delete all that Kafka has for a user: first its ACLs, then passwords, token subjects, logins and quotas."""
+    """Delete all that Kafka has for a user: first its marks and ACLs, then passwords, subjects, logins and quotas."""
+    await admin.delete_acls([ListenerMark(listener, name).acl for listener in observed.listeners])
     for login, of_login in observed.principals.items():
         await end_principal(admin, login, of_login)
     await apply_acl_changes(admin, acl_changes(set(), set(observed.acls or ())))

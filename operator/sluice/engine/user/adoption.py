@@ -24,6 +24,7 @@ from sluice.plan.user.adoption import (
     recorded_origin,
 )
 from sluice.plan.user.login_names import is_login_of
+from sluice.plan.user.open_listeners import is_placeholder_of
 
 
 async def is_created_by_sluice(
@@ -54,8 +55,9 @@ async def find_origin(work: UserWork) -> None:
     user, observed, cluster, cluster_id = work.user, work.observed, work.scan.cluster, work.scan.cluster_id
     proofs = [] if work.secret.origin.user_name in observed.lookalikes else [work.secret]
     is_restored = cluster.status.restore is not None and observed.has_only_placeholders
+    is_evident = is_restored or is_placeholder_of(cluster, user, observed)
     work.ours = bool(observed.traces) and (
-        is_restored or await is_created_by_sluice(work.context, cluster, user, proofs, cluster_id)
+        is_evident or await is_created_by_sluice(work.context, cluster, user, proofs, cluster_id)
     )
     found = bool(observed.traces) and not work.ours
     if found and (consent := missing_consent(user, cluster_id, work.secret.cluster_id)):
@@ -79,7 +81,8 @@ async def record_principal(work: UserWork, revoke: str | None = None) -> None:
     """
     user, cluster, cluster_id = work.user, work.scan.cluster, work.scan.cluster_id
     name = user_name(user)
-    secret_tells = user.spec.authentication is not AuthenticationType.EXTERNAL and user.namespace == cluster.namespace
+    has_secret = user.spec.authentication not in (AuthenticationType.EXTERNAL, AuthenticationType.NONE)
+    secret_tells = has_secret and user.namespace == cluster.namespace
     if not secret_tells and (user.status.user_name, user.status.cluster_id) != (name, cluster_id):
         fields = {"userName": name, "clusterId": cluster_id, "origin": work.origin and work.origin.value}
         await write_fields(work.context, user, fields | ({"revoke": revoke} if revoke else {}))

@@ -85,15 +85,19 @@ class LoginBrokers:
 
     async def read_reports(self, user: str) -> Reports:
         """Ask each registered broker when it last saw each of a user's logins."""
+        return await self.read_uses(use_principal(user))
+
+    async def read_uses(self, asked: str) -> Reports:
+        """Ask each registered broker for the pseudo-principal that reports the use of logins or of an open listener."""
         brokers = await self._list_brokers()
-        answers = await asyncio.gather(*(self._ask(broker, partial(self._read_uses, user)) for broker in brokers))
+        answers = await asyncio.gather(*(self._ask(broker, partial(self._read_uses, asked)) for broker in brokers))
         return {broker.id: answer or {} for broker, answer in zip(brokers, answers, strict=True)}
 
     async def wait_for_login(self, user: str, login: str, *, alone: bool, password: bool) -> list[int]:
         """Wait until all brokers accept a login (``alone``: and no other one). Returns the ids of late brokers."""
 
         async def accepts(node: int) -> bool:
-            return _accepts(await self._read_uses(user, node), login, alone=alone) and (
+            return _accepts(await self._read_uses(use_principal(user), node), login, alone=alone) and (
                 not password or bool(await self._admin.describe_passwords([login], node=node))
             )
 
@@ -117,8 +121,8 @@ class LoginBrokers:
                 self._brokers = (await self._admin.describe_cluster()).brokers
             return self._brokers
 
-    async def _read_uses(self, user: str, node: int) -> dict[str, LoginUse]:
-        return uses_in(await self._admin.describe_acls(use_principal(user), node=node))
+    async def _read_uses(self, asked: str, node: int) -> dict[str, LoginUse]:
+        return uses_in(await self._admin.describe_acls(asked, node=node))
 
     async def _ask(self, broker: Broker, question: Callable[[int], Awaitable[T]]) -> T | None:
         if broker.fenced or broker.id in self._late:

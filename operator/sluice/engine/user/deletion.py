@@ -29,6 +29,7 @@ from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, quota_changes, user_name
 from sluice.plan.user.login_names import is_login_of
+from sluice.plan.user.open_listeners import is_placeholder_of
 from sluice.plan.user.scram import scram_mechanisms
 
 logger = logging.getLogger(__name__)
@@ -114,7 +115,8 @@ async def delete_principal(
     if not allows_namespace(cluster, user.namespace) and user.status.user_name != name:
         return False  # anybody in that namespace could have written the Secret, so it proves nothing
     proofs = [secret for secret in secrets if secret.origin.user_name not in observed.lookalikes]
-    if not await is_created_by_sluice(context, cluster, user, proofs, cluster_id):
+    is_evident = is_placeholder_of(cluster, user, observed)
+    if not is_evident and not await is_created_by_sluice(context, cluster, user, proofs, cluster_id):
         _warn_of_kept(
             context, user, observed, "because neither this User's status nor its Secret shows that Sluice created them"
         )

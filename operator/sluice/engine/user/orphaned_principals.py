@@ -20,15 +20,18 @@ from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.acls_and_quotas import observe_users, release_subjects
 from sluice.engine.user.deletion import delete_principal
+from sluice.engine.user.listener_marks import remove_forbidden_marks
 from sluice.engine.user.secret import DELETED_USER, UserSecret, delete_user_secret
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kube.errors import KubeError
 from sluice.manifests import labels
 from sluice.manifests.client_config import user_of
+from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.user import orphaned_principals
 from sluice.plan.user.acl_and_quota_changes import principal, user_name
+from sluice.plan.user.listener_marks import marks_in
 
 logger = logging.getLogger(__name__)
 
@@ -60,7 +63,10 @@ class OrphanedAccess:
             try:
                 await self._take_from_deleted(cluster, admin)
                 if cluster.status.logins:
-                    await self._take_subjects(cluster, admin)
+                    acls = await admin.describe_acls()
+                    await self._take_subjects(cluster, admin, acls)
+                    # This also finds the marks of listeners that neither the spec nor the status mentions.
+                    await remove_forbidden_marks(self._context, cluster, admin, marks_in(acls))
             except (KafkaRefusedError, KubeError) as error:
                 self._warn(cluster, f"Sluice can't clean up after deleted Users, and will retry: {error}")
             self._next_check[cluster.key] = now + _EVERY
@@ -105,9 +111,8 @@ class OrphanedAccess:
                         "exist",
                     )
 
-    async def _take_subjects(self, cluster: Cluster, admin: KafkaAdmin) -> None:
+    async def _take_subjects(self, cluster: Cluster, admin: KafkaAdmin, acls: Collection[AclBinding]) -> None:
         """Unmap token subjects without a User. Otherwise a new ServiceAccount of that name would get their rights."""
-        acls = await admin.describe_acls()
         left = orphaned_principals.find_orphaned_principals(acls, self._list_claimed(cluster))
         before = self._orphans.get(cluster.key, ())
         for name, subjects in left.items():

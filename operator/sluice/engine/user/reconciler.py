@@ -35,7 +35,9 @@ from sluice.engine.user.deletion import finalize_users
 from sluice.engine.user.expiry import measure_expiry, warn_of_ending_logins
 from sluice.engine.user.external_rotation import UserPrincipals
 from sluice.engine.user.fixed_credentials import FixedCredentials
+from sluice.engine.user.listener_marks import close_former_listeners, open_own_listeners
 from sluice.engine.user.logins import UserLogins
+from sluice.engine.user.no_credentials import NoCredentials
 from sluice.engine.user.password_login_check import PasswordTrials
 from sluice.engine.user.revocation import REVOKED
 from sluice.engine.user.secret import (
@@ -43,7 +45,9 @@ from sluice.engine.user.secret import (
     UserSecret,
     cache_cluster_secrets,
     delete_user_secret,
+    find_own_secret,
     read_user_secret,
+    secret_name,
 )
 from sluice.engine.user.step_values import UserScan, UserWork
 from sluice.engine.user.tokens import end_former_tokens, give_token_subject
@@ -55,11 +59,17 @@ from sluice.plan.cluster.listeners import listener_problem
 from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy, explain_refused_external
 from sluice.plan.tenant.used_names import NameKind
-from sluice.plan.user.acl_and_quota_changes import desired_acls, has_external_credentials, principal, user_name
+from sluice.plan.user.acl_and_quota_changes import (
+    desired_acls,
+    has_external_credentials,
+    has_no_credentials,
+    principal,
+    user_name,
+)
 from sluice.plan.user.acl_lockout import ExistingAcls
 from sluice.plan.user.external_rotation import explain_unmanaged_principals, rotates_by_principals
 from sluice.plan.user.login_names import is_login_of
-from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name
+from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name, explain_unusable_none
 from sluice.plan.user.scram import SCRAM
 
 LONGEST_SLEEP: Final = 86_400.0
@@ -105,6 +115,7 @@ class UserReconciler:
             _check_support,
             self._read_secret,
             find_origin,  # before any change: the principal may be somebody else's
+            close_former_listeners,  # before rights change: anonymous clients never meet rights that aren't for them
             self._throttle.limit_quota,  # amends the spec that later steps apply
             read_own_password,
             record_clients,  # before the credentials that the clients have are replaced
@@ -114,6 +125,7 @@ class UserReconciler:
             lambda work: work.credentials.grant_rights(),
             lambda work: work.credentials.finish(),
             give_token_subject,  # after rights: a new holder never meets former ones
+            open_own_listeners,  # likewise
             self._trials.check_password,
             restart_clients,  # once Secret and rights are complete
             self._write_status,
@@ -164,8 +176,14 @@ class UserReconciler:
             raise
 
     async def _read_secret(self, work: UserWork) -> None:
-        external = has_external_credentials(work.user.spec)
-        work.secret = UserSecret("", None) if external else await read_user_secret(self._context, work.user)
+        user = work.user
+        if has_external_credentials(user.spec):
+            work.secret = UserSecret("", None)
+        elif has_no_credentials(user.spec):  # a Secret from before may show that the principal is the User's
+            former = user.status.secret_name or secret_name(user)
+            work.secret = UserSecret("", await find_own_secret(self._context, user, former))
+        else:
+            work.secret = await read_user_secret(self._context, user)
         if not work.secret.password_is_applied:
             self._trials.forget(work.user.key)
 
@@ -175,10 +193,15 @@ class UserReconciler:
         late = await explain_late_rights(work.scan.admin, user, work.observed, settled=settled)
         ending, warn_at = warn_of_ending_logins(self._context, user, status.former_logins, now)
         work.check_times += warn_at
-        message = ". ".join(filter(None, [work.password_refusal, late, *ending, *work.notes]))
+        closed = work.closed_listeners
+        message = ". ".join(
+            filter(None, [work.password_refusal, closed and closed.message, late, *ending, *work.notes])
+        )
         ready = _applied_conditions(self._context, user, message)
         if work.password_refusal and ready[0].status == "True":
             ready = conditions.stalled_conditions(user, now, Reason.PASSWORD_REFUSED, message)
+        elif closed and ready[0].status == "True":
+            ready = conditions.reconciling_conditions(user, now, closed.reason, message)
         elif late and ready[0].status == "True":
             ready = conditions.reconciling_conditions(user, now, Reason.KAFKA_UNREACHABLE, message)
         kept = {"ignored_requests": user.status.ignored_requests, "revoked_passwords": user.status.revoked_passwords}
@@ -225,7 +248,9 @@ async def _check_support(work: UserWork) -> None:
 
 
 async def _choose_credentials(work: UserWork) -> None:
-    if rotates_by_principals(work.user, work.scan.cluster):
+    if has_no_credentials(work.user.spec):
+        work.credentials = NoCredentials(work)
+    elif rotates_by_principals(work.user, work.scan.cluster):
         work.credentials = UserPrincipals(work)
     elif (why := explain_unmanaged_principals(work.user, work.observed)) is not None:
         raise UserError(Reason.INVALID_SPEC, why)
@@ -263,6 +288,8 @@ async def _check_spec(scan: UserScan, user: User) -> None:
     """Raise a `UserError` if the name, or something else in the spec, isn't allowed for this namespace."""
     cluster, name = scan.cluster, user_name(user)
     if (why := explain_refused_name(user.spec, name)) is not None:
+        raise UserError(Reason.INVALID_SPEC, why)
+    if (why := explain_unusable_none(user.spec, user.namespace, cluster)) is not None:
         raise UserError(Reason.INVALID_SPEC, why)
     if user.namespace != cluster.namespace and (why := explain_foreign_user(user.spec)) is not None:
         raise UserError(Reason.INVALID_SPEC, why)

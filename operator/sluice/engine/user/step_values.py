@@ -20,6 +20,7 @@ from sluice.engine.user.broker_propagation_check import AclPropagation, LoginBro
 from sluice.engine.user.secret import UserSecret
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.problem import Problem
 from sluice.plan.user.acl_and_quota_changes import AclChanges, ObservedUser, user_name
 from sluice.plan.user.acl_lockout import ExistingAcls
 from sluice.plan.user.scram import SCRAM
@@ -57,6 +58,7 @@ class UserWork(Scan[User]):
         status: the next status, without ``Ready``.
         notes: sentences for the message of ``Ready``; empty ones are left out.
         password_refusal: the message, if Kafka refuses the password in the Secret.
+        closed_listeners: the problem, if listeners that name the User can't be opened yet.
         check_times: the User is reconciled again at the earliest of them.
     """
 
@@ -70,6 +72,7 @@ class UserWork(Scan[User]):
     status: UserStatus = field(init=False)
     notes: list[str] = field(default_factory=list)
     password_refusal: str = ""
+    closed_listeners: Problem | None = None
     check_times: list[datetime | None] = field(default_factory=list)
 
     @property

@@ -22,6 +22,7 @@ from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time, sort
 from sluice.plan.doctor.leftover_data import diagnose_leftover_data
 from sluice.plan.doctor.node_requests import diagnose_node_requests
 from sluice.plan.doctor.object_advice import SOON, diagnose_object
+from sluice.plan.doctor.open_listeners import diagnose_open_listeners
 from sluice.plan.doctor.pods_and_volumes import (
     diagnose_lost_volume,
     diagnose_machine,
@@ -126,6 +127,7 @@ def _diagnose_resource(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFin
         yield from diagnose_conflicts(facts.cluster)
         yield from diagnose_setting_names(facts.cluster)
         yield from diagnose_node_requests(facts.cluster, now)
+        yield from diagnose_open_listeners(facts.cluster, now)
         yield from diagnose_leftover_data(facts.cluster)
         yield from diagnose_imbalance(facts.cluster)
         yield from diagnose_quorum_zones(facts.cluster, facts.pods, facts.machines)

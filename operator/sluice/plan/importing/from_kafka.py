@@ -31,7 +31,7 @@ from sluice.plan.user.refusal import OWN_PRINCIPALS
 from sluice.plan.user.scram import has_own_mark
 
 _PRINCIPAL: Final = "User:"
-_RECORDS: Final = ("Login:", "LastRevocation:", "RevokedPassword:", "Token:", "TokensBefore:")
+_RECORDS: Final = ("Login:", "LastRevocation:", "RevokedPassword:", "Token:", "TokensBefore:", "OpenListener:")
 """Types of principals whose ACLs are Sluice's notes, and give nobody a right."""
 _TRANSIENT: Final = frozenset({"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"})
 """Set while partitions are moved, and removed afterwards."""

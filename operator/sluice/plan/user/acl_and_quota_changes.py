@@ -30,6 +30,7 @@ class ObservedUser:
         revoked: a User with this name, maybe a former one, was revoked once. The name can still be used.
         revocations: Kafka's records of when that was, the latest last. Earlier releases of Sluice wrote none.
         subjects: subjects of tokens that log in as it.
+        listeners: open listeners that act as it.
         principals: on an external cluster, the state of its logins that are principals of their own.
         lookalikes: on an external cluster, foreign principals whose names look like this User's logins.
         passwords_unread: Kafka's refusal to show passwords, if it has refused. ``scram`` is empty then.
@@ -43,6 +44,7 @@ class ObservedUser:
     revoked: bool = False
     revocations: Sequence[LastRevocation] = ()
     subjects: Sequence[str] = ()
+    listeners: Sequence[str] = ()
     principals: Mapping[str, ObservedUser] = field(default_factory=dict)
     lookalikes: Sequence[str] = ()
     passwords_unread: str | None = None
@@ -86,6 +88,11 @@ def principal(name: str) -> str:
 def has_external_credentials(spec: UserSpec) -> bool:
     """Whether the user has credentials that Sluice neither has nor changes."""
     return spec.authentication is AuthenticationType.EXTERNAL
+
+
+def has_no_credentials(spec: UserSpec) -> bool:
+    """Whether nobody logs in as the user, and only open listeners act as it."""
+    return spec.authentication is AuthenticationType.NONE
 
 
 def gives_up_rights(user: User) -> bool:

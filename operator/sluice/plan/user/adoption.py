@@ -72,7 +72,8 @@ def advise_on_conflict(user: User, cluster: Cluster, consent: str) -> str:
             "have the cluster's administrator remove the principal, if nobody else uses it. Only Users in namespace "
             f"{cluster.namespace} can take over a principal"
         )
-    password = "is kept" if user.spec.authentication is AuthenticationType.EXTERNAL else "is replaced"
+    fates = {AuthenticationType.EXTERNAL: "is kept", AuthenticationType.NONE: "is deleted"}
+    password = fates.get(user.spec.authentication, "is replaced")
     return (
         f"set {consent} to take it over (its password {password}, and its ACLs and quotas are replaced with those "
         "in the spec)"

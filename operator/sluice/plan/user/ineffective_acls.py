@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from sluice.api.objects import Cluster, User
-from sluice.api.user import Acl, Operation, PatternType, ResourceType
+from sluice.api.user import Acl, AuthenticationType, Operation, PatternType, Permission, ResourceType
 
 ANY: Final = "*"
 _EVERYTHING: Final = re.compile(r"\^?\.[*+]\$?")
@@ -61,6 +61,13 @@ _HINTS: Final[Mapping[tuple[str, str], str]] = {
     (ResourceType.TRANSACTIONAL_ID, Operation.READ): " (Write also lets a producer use transactions)",
 }
 
+_RESERVED_PREFIX: Final = "sluice-"
+_STATE_TOPICS: Final = frozenset(
+    {"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata"}
+)
+_NEVER_ON_OPEN_CLUSTER: Final = (Operation.ALTER, Operation.ALTER_CONFIGS, Operation.CLUSTER_ACTION, Operation.DELETE)
+"""Operations on the cluster that brokers deny on an open listener. broker_image/README.md lists all limits."""
+
 _RANGES_SINCE: Final = (4, 4)
 """The first version of Kafka that reads a host such as ``10.0.0.0/8``."""
 _WILDCARD: Final = re.compile(r"((?:[0-9]{1,3}\.){1,3})\*(\.\*){0,2}")
@@ -104,7 +111,36 @@ def problems_of(acls: list[Acl]) -> list[str]:
 
 def find_acl_problems(user: User, cluster: Cluster) -> list[str]:
     """Everything in a User's ACLs that has no effect in this cluster."""
-    return [*problems_of(user.spec.acls), *find_range_problems((acl.host for acl in user.spec.acls), cluster)]
+    problems = [*problems_of(user.spec.acls), *find_range_problems((acl.host for acl in user.spec.acls), cluster)]
+    if user.spec.authentication is AuthenticationType.NONE:
+        problems += dict.fromkeys(filter(None, map(find_open_listener_problem, user.spec.acls)))
+    return problems
+
+
+def find_open_listener_problem(acl: Acl) -> str | None:
+    """A message if an ACL allows something that brokers deny on every open listener; otherwise None."""
+    if acl.permission is not Permission.ALLOW:
+        return None
+    remedy = "A client that needs this must use a User with credentials"
+    if acl.resource is ResourceType.CLUSTER:
+        denied = [op for op in _NEVER_ON_OPEN_CLUSTER if op in acl.operations or Operation.ALL in acl.operations]
+        if not denied:
+            return None
+        return f"the ACL on Cluster doesn't allow {', '.join(denied)} on a listener without authentication. {remedy}"
+    if _is_reserved(acl):
+        return (
+            f"the ACL on {acl.resource.value} {acl.name} has no effect on a listener without authentication. {remedy}"
+        )
+    return None
+
+
+def _is_reserved(acl: Acl) -> bool:
+    """Whether all resources that an ACL matches are out of an open listener's reach."""
+    if acl.resource.value not in _NAMED_BY_USERS:
+        return True
+    if acl.resource is ResourceType.TOPIC and acl.name in _STATE_TOPICS:
+        return True
+    return (acl.name or "").startswith(_RESERVED_PREFIX)
 
 
 def check_user_acls(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> tuple[list[str], list[str]]:

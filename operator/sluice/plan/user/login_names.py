@@ -38,6 +38,11 @@ def login_name(user: str, random: bytes) -> str:
     return f"{_stem(user)}~{random.hex()}"
 
 
+def placeholder_login(user: str) -> str:
+    """The only login of a User with ``authentication: None``. Nobody gets credentials for it."""
+    return login_name(user, bytes(ID_BYTES))
+
+
 def is_login_of(user: str, login: str | None) -> bool:
     """Whether ``login`` is the user's own name, or has the form of one of its rotated logins."""
     return login == user or re.fullmatch(rf"{re.escape(_stem(user))}~[0-9a-f]{{8}}", login or "") is not None

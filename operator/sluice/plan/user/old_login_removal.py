@@ -99,7 +99,7 @@ def assess_former_login(
     unused_for = unused_time(policy)
     last = min(((idle, client) for use in uses for client, idle in use.clients.items()), default=None)
     if last is not None:
-        minute = _to_minute(now - last[0])
+        minute = to_minute(now - last[0])
         if login.last_used is None or minute >= login.last_used:
             login = login.model_copy(update={"last_used": minute, "last_client": last[1]})
     login = _with_clients(login, uses, now - unused_for, now, all_reported=not silent)
@@ -154,15 +154,14 @@ def _with_clients(
     for use in uses:
         for address, idle in use.clients.items():
             last_use[address] = max(now - idle, last_use.get(address, now - idle))
-    clients = [
-        FormerClient(address=address, last_used=_to_minute(at)) for address, at in last_use.items() if at > since
-    ]
+    clients = [FormerClient(address=address, last_used=to_minute(at)) for address, at in last_use.items() if at > since]
     clients.sort(key=lambda client: (now - client.last_used, client.address))
     more = len(clients) > MOST_CLIENTS or (len(clients) == MOST_CLIENTS and not all_reported and login.more_clients)
     return login.model_copy(update={"clients": clients[:MOST_CLIENTS] or None, "more_clients": more or None})
 
 
-def _to_minute(time: datetime) -> datetime:
+def to_minute(time: datetime) -> datetime:
+    """Round a time down to the minute."""
     return time.replace(second=0, microsecond=0)
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from sluice.api.objects import Cluster
 from sluice.api.user import USER_NAME, AuthenticationType, Operation, Permission, ResourceType, UserSpec
-from sluice.plan.user.acl_and_quota_changes import has_external_credentials
+from sluice.plan.user.acl_and_quota_changes import has_external_credentials, has_no_credentials
 
 MAX_CERTIFIED_NAME: Final = 64
 """Limit of a certificate's common name (RFC 5280, ub-common-name)."""
@@ -34,6 +35,23 @@ def explain_refused_name(spec: UserSpec, name: str) -> str | None:
         return (
             f"the principal {name} is longer than {MAX_CERTIFIED_NAME} characters, the limit for a "
             "certificate's common name: set a shorter spec.userName"
+        )
+    return None
+
+
+def explain_unusable_none(spec: UserSpec, namespace: str, cluster: Cluster) -> str | None:
+    """The reason to refuse a User with ``authentication: None`` that no listener could ever name; or None."""
+    if not has_no_credentials(spec):
+        return None
+    if cluster.spec.external is not None:
+        return (
+            f"MessagingCluster {cluster.name} is external, so Sluice can't map its listeners to a User. To manage the "
+            "ACLs of anonymous clients there, set authentication: External and userName: ANONYMOUS"
+        )
+    if namespace != cluster.namespace:
+        return (
+            "authentication: None is allowed only for Users in the cluster's own namespace, because a listener can't "
+            f"refer to any other User: create the User in namespace {cluster.namespace}"
         )
     return None
 

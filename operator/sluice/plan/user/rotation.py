@@ -20,8 +20,9 @@ from sluice.api.objects import Cluster, User
 from sluice.api.user import AuthenticationType
 from sluice.plan.maintenance_windows import maintenance_permission
 from sluice.plan.text import name_items
-from sluice.plan.user.acl_and_quota_changes import ObservedUser, has_external_credentials, user_name
-from sluice.plan.user.login_names import LastRevocation
+from sluice.plan.user.acl_and_quota_changes import ObservedUser, has_external_credentials, has_no_credentials, user_name
+from sluice.plan.user.login_names import LastRevocation, placeholder_login
+from sluice.plan.user.open_listeners import describe_missing_credentials, list_naming_listeners
 
 _LONGEST_REASON: Final = 500
 MOST_REPAIRS: Final = 3
@@ -113,6 +114,8 @@ def forced_replacement(user: User, found: FoundCredentials) -> LoginReplacement 
     begun, issued = user.status.next_login, found.issued
     if found.adopting or (begun and begun.cause is Cause.FIRST and (issued is None or issued.login != begun.name)):
         return LoginReplacement(Cause.FIRST, "the User is new")
+    if placeholder_login(user_name(user)) in found.listed:
+        return LoginReplacement(Cause.FIRST, "the User had authentication: None")
     due = revocation_due(user)
     if due and begun and begun.cause is Cause.REVOCATION and (issued is None or issued.login != begun.name):
         return build_replacement(user, Cause.REVOCATION, due)
@@ -261,6 +264,8 @@ def build_issued_login(
 
 def explain_unrotatable(user: User, cluster: Cluster) -> str | None:
     """The reason that the User's credentials can't be rotated or revoked, with the remedy; None if they can."""
+    if has_no_credentials(user.spec):
+        return describe_missing_credentials(user, list_naming_listeners(cluster, user))
     if has_external_credentials(user.spec):
         return (
             "Sluice doesn't manage the credentials of a User with authentication: External. To take away its access, "
@@ -337,7 +342,7 @@ def describe_leftover_logins(user: User, listed: Collection[str], *, revoked: bo
     if revoked:
         stay = (
             f". The previous {name_items('login', sorted(listed), 'remain')} valid until this User is deleted"
-            if listed
+            if listed and placeholder_login(name) not in listed
             else ""
         )
         return (
@@ -346,6 +351,11 @@ def describe_leftover_logins(user: User, listed: Collection[str], *, revoked: bo
         )
     if not listed:
         return ""
+    if placeholder_login(name) in listed:
+        return (
+            f"brokers refuse credentials for the name {name}, because this User had authentication: None. To fix "
+            "this, delete this User and create it again"
+        )
     own = "" if name in listed else f", and brokers refuse credentials for the name {name} itself"
     return (
         f"{name_items('login', sorted(listed), 'remain')} valid although this User was changed to authentication: "
@@ -365,7 +375,8 @@ def find_ignored(user: User, cluster: Cluster) -> dict[str, str]:
     They stay ignored, since ``spec.keys`` may be set months later. While nodes restart for it, a request only waits.
     """
     without_keys = cluster.spec.keys is None and not cluster.status.logins and user.status.login is None
-    impossible = has_external_credentials(user.spec) or (without_keys and user.status.next_login is None)
+    is_unmanaged = has_external_credentials(user.spec) or has_no_credentials(user.spec)
+    impossible = is_unmanaged or (without_keys and user.status.next_login is None)
     return {
         name: value
         for name in ASKED_BY
