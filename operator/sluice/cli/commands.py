@@ -241,19 +241,30 @@ def import_(
             help="With --from-strimzi: convert only objects whose strimzi.io/cluster label has this value.",
         ),
     ] = None,
+    with_cluster: Annotated[
+        bool,
+        typer.Option(
+            "--with-cluster",
+            help="With --from-strimzi: also convert the Kafka and its KafkaNodePools to a MessagingCluster, so that "
+            "clients can keep their configuration.",
+        ),
+    ] = False,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
     """Generate manifests for the topics, users and groups of an existing Kafka cluster.
 
     Applying the manifests changes nothing in Kafka. The command prints a report to standard error. The exit code
-    is 1 if the report lists anything as "not written".
+    is 1 if the report lists anything as "not written", as "would stop a client", or to confirm or correct.
     """
-    from sluice.cli.importing import run_import, run_strimzi
+    from sluice.cli.importing import run_import, run_strimzi, run_strimzi_with_cluster
 
     if from_strimzi is not None:
         home, name = read_name("CLUSTER", cluster)
-        raise typer.Exit(run_strimzi(name, from_strimzi, to, namespace, strimzi_cluster, home))
+        convert = run_strimzi_with_cluster if with_cluster else run_strimzi
+        raise typer.Exit(convert(name, from_strimzi, to, namespace, strimzi_cluster, home))
+    if with_cluster:
+        raise typer.BadParameter("--with-cluster needs --from-strimzi: set both flags, or omit --with-cluster")
     if strimzi_cluster is not None:
         raise typer.BadParameter("--strimzi-cluster needs --from-strimzi: set both flags, or omit --strimzi-cluster")
     namespace, name = read_name("CLUSTER", cluster, namespace)

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import typer
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import KINDS, Cluster
+from sluice.api.objects import KINDS, Cluster, key_of
 from sluice.cli.inventory import request_inventory
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.manifest_files import read_manifests
@@ -19,7 +20,13 @@ from sluice.kube.client import Kube
 from sluice.plan.importing.conversion import NAMED_BY, Conversion
 from sluice.plan.importing.from_kafka import Importer
 from sluice.plan.importing.from_strimzi import STRIMZI_KINDS, convert_strimzi
+from sluice.plan.importing.strimzi_cluster.repository import convert_repository
+from sluice.plan.importing.strimzi_cluster.selection import FILE_CLUES, REPOSITORY_KINDS
+from sluice.plan.importing.strimzi_fields import UnconvertibleError
+from sluice.plan.manifest_check import CheckLevel, ManifestChange, store_manifest
 from sluice.plan.text import format_count, name_items
+
+_CLUSTER: Final = "MessagingCluster"
 
 
 def run_import(name: str, folder: Path | None, namespace: str | None, context: str | None) -> int:
@@ -49,6 +56,42 @@ def run_strimzi(
     return _write(result, folder)
 
 
+def run_strimzi_with_cluster(
+    cluster: str,
+    source: str,
+    folder: Path | None,
+    namespace: str | None,
+    strimzi_cluster: str | None = None,
+    home: str | None = None,
+) -> int:
+    """Convert a Strimzi cluster with its topics and users; return exit code 1 unless the result is complete."""
+    files = read_manifests(source, REPOSITORY_KINDS, clues=FILE_CLUES)
+    try:
+        result = convert_repository(files.documents, cluster, namespace, strimzi_cluster, home)
+    except UnconvertibleError as error:
+        return print_failure("\n".join([f"nothing was written: {error}", *files.unread, *files.notes]))
+    # Any file that wasn't read may define a listener or a user.
+    result.stops[:0] = [*files.unread, *(note for note in files.notes if note not in files.harmless)]
+    result.ignored += [note for note in files.notes if note in files.harmless]
+    result.rejections += _list_rejections(result.manifests)
+    return _write(result, folder)
+
+
+def _list_rejections(manifests: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+    """The errors that ``check`` would report, which include the missing confirmations."""
+    valid, findings = {}, []
+    for manifest in manifests:
+        body, faults = store_manifest({**manifest, "metadata": {"namespace": "default", **manifest["metadata"]}})
+        findings += [(key_of(body), fault) for fault in faults]
+        if not any(fault.level is CheckLevel.ERROR for fault in faults):
+            valid[key_of(body)] = body
+    change = ManifestChange(valid, {}, {}, datetime.now(UTC))
+    findings += [(key, finding) for key in valid for finding in change.check_object(key)]
+    for key, finding in findings:
+        if finding.level is CheckLevel.ERROR:
+            yield f"{key.kind} {key.name}: {finding.message}"
+
+
 @with_kubernetes
 async def _import(kube: Kube, name: str, namespace: str) -> Conversion:
     cluster: Cluster = await get_resource(kube, "MessagingCluster", namespace, name)
@@ -68,7 +111,7 @@ def _write(result: Conversion, folder: Path | None) -> int:
             return print_failure(f"the manifests can't be written: {error}")
         where = f" to {folder}"
     typer.echo("\n".join(import_report_lines(result, where)), err=True)
-    return 1 if result.left_out else 0
+    return 0 if result.is_complete else 1
 
 
 def _write_files(manifests: Sequence[Mapping[str, Any]], folder: Path) -> None:
@@ -77,7 +120,7 @@ def _write_files(manifests: Sequence[Mapping[str, Any]], folder: Path) -> None:
     Raises:
         OSError: a file exists, or can't be written.
     """
-    by_kind = {kind: [body for body in manifests if body["kind"] == kind] for kind in NAMED_BY}
+    by_kind = {kind: [body for body in manifests if body["kind"] == kind] for kind in (_CLUSTER, *NAMED_BY)}
     files = {
         folder / f"{KINDS[kind].plural}.yaml": format_documents(bodies) for kind, bodies in by_kind.items() if bodies
     }
@@ -92,16 +135,23 @@ def _write_files(manifests: Sequence[Mapping[str, Any]], folder: Path) -> None:
 
 def import_report_lines(result: Conversion, where: str) -> list[str]:
     """Report of an import: objects written, objects left out and why, and resources that no object declares."""
-    counts = [(kind, sum(body["kind"] == kind for body in result.manifests)) for kind in NAMED_BY]
-    lines = [f"written{where}: " + ", ".join(format_count(count, kind) for kind, count in counts)]
-    for title, entries in (
-        ("not written", result.left_out),
-        ("written for the cluster's namespace, although the name belongs to a tenant", result.of_tenants),
-        ("written with differences", result.notes),
-        ("left unchanged in Kafka, without a manifest", result.undeclared),
-        ("skipped, because no new object is needed", result.skipped),
-        ("ignored", result.ignored),
-    ):
-        if entries:
-            lines += [f"{title}:", *(f"  {line}" for line in entries)]
-    return lines
+    kinds = [body["kind"] for body in result.manifests]
+    counted = [_CLUSTER, *NAMED_BY] if _CLUSTER in kinds else list(NAMED_BY)
+    return [
+        *_format_section("would stop a client", result.stops),
+        *_format_section("would stop a client, unless you handle it during the move", result.precautions),
+        *_format_section("to confirm or correct before you apply", result.rejections),
+        f"written{where}: " + ", ".join(format_count(kinds.count(kind), kind) for kind in counted),
+        *_format_section("not written", result.left_out),
+        *_format_section(
+            "written for the cluster's namespace, although the name belongs to a tenant", result.of_tenants
+        ),
+        *_format_section("written with differences", result.notes),
+        *_format_section("left unchanged in Kafka, without a manifest", result.undeclared),
+        *_format_section("skipped, because no new object is needed", result.skipped),
+        *_format_section("ignored", result.ignored),
+    ]
+
+
+def _format_section(title: str, entries: Sequence[str]) -> list[str]:
+    return [f"{title}:", *(f"  {line}" for line in entries)] if entries else []

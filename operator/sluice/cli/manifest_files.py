@@ -16,7 +16,7 @@ import yaml
 
 from sluice.cli.kubectl_documents import ManifestDocument, read_documents
 from sluice.cli.text_files import decode_text
-from sluice.plan.importing.from_strimzi import RENDER_FIRST
+from sluice.plan.importing.strimzi_fields import RENDER_FIRST
 
 _SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 _TEMPLATE: Final = "it is a template"
@@ -61,12 +61,17 @@ class ManifestFiles:
     """The kinds that each kustomization names, as it does for the targets of its patches and replacements."""
     malformed: set[str] = field(default_factory=set)
     """Those of the messages in ``unread`` that only an edit of the file ends."""
+    harmless: set[str] = field(default_factory=set)
+    """Those of the ``notes`` that are about a kustomization that only lists files."""
 
 
-def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = False) -> ManifestFiles:
+def read_manifests(
+    source: str, kinds: Collection[str], *, to_check: bool = False, clues: Collection[str] = ()
+) -> ManifestFiles:
     """Read a file, standard input (``-``), or those files in a folder and below it that mention one of these kinds.
 
     ``to_check``: the manifests are checked, not converted, so they are read exactly as kubectl reads them.
+    ``clues``: the texts of which a file has to contain one, if the names of the kinds are too common for that.
     """
     found, path, verb = ManifestFiles(), Path(source), "check" if to_check else "convert"
     is_folder = source != "-" and path.is_dir()
@@ -78,11 +83,13 @@ def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = Fals
             found.notes.append(
                 f"{file} isn't applied. To include its patches and namespace, {verb} the output of kubectl kustomize"
             )
+            if _only_lists_files(file):
+                found.harmless.add(found.notes[-1])
             continue
         try:
             data = sys.stdin.buffer.read() if source == "-" else file.read_bytes()
             letters = data.replace(b"\0", b"").lower()
-            if is_folder and not any(kind.lower().encode() in letters for kind in kinds):
+            if is_folder and not any(clue.lower().encode() in letters for clue in clues or kinds):
                 continue
             if is_folder and (file.suffix if to_check else file.suffix.lower()) not in _SUFFIXES:
                 found.notes.append(
@@ -101,6 +108,12 @@ def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = Fals
             if isinstance(error, ValueError) and not str(error).startswith(_TEMPLATE):
                 found.malformed.add(found.unread[-1])
     return found
+
+
+def _only_lists_files(kustomization: Path) -> bool:
+    with suppress(OSError, ValueError, yaml.YAMLError, TypeError):  # its note says that it isn't used
+        return set(yaml.safe_load(decode_text(kustomization.read_bytes())) or ()) <= {"apiVersion", "kind", "resources"}
+    return False
 
 
 def _list_patches(kustomization: Path) -> Iterator[Path]:

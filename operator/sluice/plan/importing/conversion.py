@@ -37,6 +37,9 @@ class Conversion:
         notes: differences between a manifest and its source.
         of_tenants: manifests whose names in Kafka belong to a tenant.
         ignored: parts of the input that weren't asked for.
+        stops: things that worked for clients of the old cluster, and that the manifests don't provide.
+        precautions: steps of a move without which clients would fail, although the manifests are complete.
+        rejections: reasons for which admission would reject a manifest as it is written.
     """
 
     manifests: list[dict[str, Any]] = field(default_factory=list)
@@ -46,6 +49,14 @@ class Conversion:
     notes: list[str] = field(default_factory=list)
     of_tenants: list[str] = field(default_factory=list)
     ignored: list[str] = field(default_factory=list)
+    stops: list[str] = field(default_factory=list)
+    precautions: list[str] = field(default_factory=list)
+    rejections: list[str] = field(default_factory=list)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the manifests contain everything, and can be applied as they are."""
+        return not (self.left_out or self.stops or self.rejections)
 
     def add(self, name: str, manifest: Mapping[str, Any]) -> bool:
         """Add a manifest if its spec is valid. Otherwise report it as left out, under ``name``, and return False."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -13,6 +12,16 @@ from sluice.api.objects import Body
 from sluice.api.topic import DEFAULT_PARTITIONS, DEFAULT_REPLICAS
 from sluice.api.user import AuthenticationType, Operation, PatternType, ResourceType
 from sluice.plan.importing.conversion import Conversion, explain_undeclarable, imported_manifest, is_object_name
+from sluice.plan.importing.old_cluster import OldCluster, build_full_access, name_principal
+from sluice.plan.importing.strimzi_fields import (
+    PLACEHOLDER,
+    RENDER_FIRST,
+    Part,
+    StrimziFields,
+    UnconvertibleError,
+    format_setting,
+    read_fields,
+)
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.text import join_some, name_items
 from sluice.plan.topic.changes import is_reserved
@@ -20,13 +29,10 @@ from sluice.plan.topic.config_validation import find_faults
 from sluice.plan.user.ineffective_acls import find_host_problem, name_problem, operations_problem, unchecked_operations
 from sluice.versions import DEFAULT_KAFKA_VERSION
 
-Part = Mapping[str, Any]
-RENDER_FIRST: Final = "Render it first, for example with helm template or envsubst, and convert the output"
-_PLACEHOLDER: Final = re.compile(r"\{\{.*?\}\}|\$\{.*?\}")
 _PAUSED: Final = {"pause-reconciliation": "true", "managed": "false"}
 """Annotations of Strimzi's, without their domain, and the values with which it leaves an object alone."""
 _TOP_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "spec", "status"})
-_SET_BY_KUBERNETES: Final = (
+SET_BY_KUBERNETES: Final = (
     "creationTimestamp",
     "deletionGracePeriodSeconds",
     "deletionTimestamp",
@@ -39,7 +45,7 @@ _SET_BY_KUBERNETES: Final = (
     "selfLink",
     "uid",
 )
-_METADATA_FIELDS: Final = frozenset({"name", "namespace", "labels", "annotations", *_SET_BY_KUBERNETES})
+_METADATA_FIELDS: Final = frozenset({"name", "namespace", "labels", "annotations", *SET_BY_KUBERNETES})
 _LONGEST_LIFETIME_DAYS: Final = 240
 _CERTIFICATE_DAYS: Final = 365
 _AUTHENTICATION: Final = {
@@ -51,12 +57,12 @@ _RESOURCES: Final = {found.value.lower(): found.value for found in ResourceType}
 _PATTERNS: Final = {"literal": "Literal", "prefix": "Prefixed"}
 _PERMISSIONS: Final = {"allow": "Allow", "deny": "Deny"}
 _OPERATIONS: Final = {found.value.lower(): found.value for found in Operation}
-_QUOTAS: Final = ("producerByteRate", "consumerByteRate", "requestPercentage")
+QUOTAS: Final = ("producerByteRate", "consumerByteRate", "requestPercentage")
 
 STRIMZI_KINDS: Final = ("KafkaTopic", "KafkaUser")
-_GROUPS: Final = ("kafka.strimzi.io", "eventstreams.ibm.com")
+STRIMZI_GROUPS: Final = ("kafka.strimzi.io", "eventstreams.ibm.com")
 """IBM Event Streams has Strimzi's kinds in a group of its own."""
-_CLUSTER_LABELS: Final = ("strimzi.io/cluster", "eventstreams.ibm.com/cluster")
+CLUSTER_LABELS: Final = ("strimzi.io/cluster", "eventstreams.ibm.com/cluster")
 _MEANINGLESS_DOMAINS: Final = ("strimzi.io", "eventstreams.ibm.com", "kubectl.kubernetes.io")
 _OWNER_DOMAINS: Final = (
     "meta.helm.sh",
@@ -80,10 +86,6 @@ _OWNER_MARKS: Final = frozenset(
         "kustomize.toolkit.fluxcd.io/namespace",
     }
 )
-
-
-class _UnconvertibleError(Exception):
-    """An object without a counterpart; the message gives the reason."""
 
 
 @dataclass
@@ -113,7 +115,7 @@ def convert_strimzi(
         strimzi_cluster: the only Kafka whose objects are converted.
         home: namespace of the MessagingCluster; that of each object if None.
     """
-    conversion, drafts = Conversion(), []
+    conversion = Conversion()
     bodies = select_objects(documents, strimzi_cluster, conversion)
     if (namespace or home) and len(origins := list_namespaces(bodies)) > 1:
         moved = (f"are now in namespace {namespace} and ") if namespace else ""
@@ -121,14 +123,28 @@ def convert_strimzi(
             f"the objects from namespaces {', '.join(origins)} {moved}all refer to the same cluster. If they belong to"
             " different Kafka clusters, convert each namespace separately"
         )
+    convert_topics_and_users(bodies, cluster, namespace, home, None, conversion)
+    return conversion
+
+
+def convert_topics_and_users(
+    bodies: Iterable[Body],
+    cluster: str,
+    namespace: str | None,
+    home: str | None,
+    old: OldCluster | None,
+    conversion: Conversion,
+) -> None:
+    """Add the manifests for KafkaTopics and KafkaUsers to a conversion. ``old`` is set if their Kafka is converted."""
+    drafts = []
     for body in bodies:
         try:
-            draft = _draft_manifest(body, cluster, namespace)
-        except _UnconvertibleError as error:
+            draft = _draft_manifest(body, cluster, namespace, old)
+        except UnconvertibleError as error:
             conversion.left_out.append(f"{name_object(body)}: {error}")
             continue
         if home is not None and home != draft.body["metadata"].get("namespace"):
-            _refer_to(home, draft)
+            _refer_to(home, draft, is_allowed=old is not None)
         if draft.body["kind"] == "Topic" and is_reserved(name_in_kafka(draft.body)):
             conversion.skipped.append(f"{draft.called}: reserved for Kafka or Sluice")
         else:
@@ -140,12 +156,12 @@ def convert_strimzi(
             for note in draft.notes:
                 noted.setdefault(note, []).append(draft.called)
     conversion.notes += [f"{join_some(called)}: {note}" for note, called in noted.items()]
-    return conversion
 
 
-def _refer_to(home: str, draft: _Draft) -> None:
+def _refer_to(home: str, draft: _Draft, *, is_allowed: bool) -> None:
     draft.body["spec"]["clusterRef"]["namespace"] = home
-    if (namespace := draft.body["metadata"].get("namespace")) is not None:
+    namespace = draft.body["metadata"].get("namespace")
+    if namespace is not None and not is_allowed:
         draft.notes.append(f"the cluster must list namespace {namespace} in spec.allowedNamespaces")
 
 
@@ -173,24 +189,24 @@ def _list_claims(body: Part) -> list[tuple[str, ...]]:
     return [(kind, namespace, f"name {body['metadata']['name']}"), (kind, home, f"name {name_in_kafka(body)} in Kafka")]
 
 
-def _draft_manifest(body: Part, cluster: str, namespace: str | None) -> _Draft:
-    metadata = _read_fields(body.get("metadata"), "metadata")
+def _draft_manifest(body: Part, cluster: str, namespace: str | None, old: OldCluster | None) -> _Draft:
+    metadata = read_fields(body.get("metadata"), "metadata")
     stray = [str(name) for name in body if name not in _TOP_FIELDS]
     if stray := stray + [f"metadata.{name}" for name in metadata if name not in _METADATA_FIELDS]:
-        raise _UnconvertibleError(f"{name_items('field', stray, 'are')} in the wrong place: correct the indentation")
+        raise UnconvertibleError(f"{name_items('field', stray, 'are')} in the wrong place: correct the indentation")
     if metadata.get("name") is None:
-        raise _UnconvertibleError("metadata.name is missing")
+        raise UnconvertibleError("metadata.name is missing")
     name = _text(metadata["name"], "metadata.name")
     namespace = namespace or _text(metadata.get("namespace") or "", "metadata.namespace")
-    if placeholder := _PLACEHOLDER.search("\n".join(_list_texts([name, namespace, body.get("spec")]))):
-        raise _UnconvertibleError(f"it contains the placeholder {placeholder[0]}. {RENDER_FIRST}")
+    if placeholder := PLACEHOLDER.search("\n".join(_list_texts([name, namespace, body.get("spec")]))):
+        raise UnconvertibleError(f"it contains the placeholder {placeholder[0]}. {RENDER_FIRST}")
     if not is_object_name(name):
-        raise _UnconvertibleError(
+        raise UnconvertibleError(
             "Kubernetes doesn't allow this metadata.name: use only lowercase letters, digits, dots and hyphens"
         )
-    draft, fields = _Draft(name_object(body)), _Fields(_read_fields(body.get("spec"), "spec"))
-    kind, real, spec = _CONVERSIONS[body["kind"]](name, fields, draft)
-    draft.left_out += [f"spec.{path} has no equivalent in Sluice" for path in fields.paths()]
+    draft, fields = _Draft(name_object(body)), StrimziFields(body.get("spec"), "spec")
+    kind, real, spec = _CONVERSIONS[body["kind"]](name, fields, draft, old)
+    draft.left_out += [f"{part.locate(unread)} has no equivalent in Sluice" for part, unread in fields.list_unread()]
     draft.body = imported_manifest(kind, name, namespace, cluster, real, spec)
     if not namespace:
         del draft.body["metadata"]["namespace"]
@@ -202,7 +218,7 @@ def _copy_marks(metadata: Part, draft: _Draft) -> None:
     """Copy labels and annotations."""
     owners, is_paused = set(), False
     for part in ("labels", "annotations"):
-        for mark, value in _read_fields(metadata.get(part), f"metadata.{part}").items():
+        for mark, value in read_fields(metadata.get(part), f"metadata.{part}").items():
             if is_strimzi_mark(key := str(mark)):
                 is_paused |= part == "annotations" and _PAUSED.get(key.partition("/")[2]) == str(value).lower()
             elif is_owner_mark(key):
@@ -221,74 +237,28 @@ def _copy_marks(metadata: Part, draft: _Draft) -> None:
         draft.notes.append("the new object is paused, because Strimzi doesn't currently reconcile the original")
 
 
-class _Fields:
-    """Reads the fields of a Strimzi spec, and keeps track of those that were never read."""
-
-    def __init__(self, part: Part, path: str = "") -> None:
-        self._part = dict(part)
-        self._path = path
-        self._inner: list[_Fields] = []
-
-    def take(self, name: str, default: Any = None) -> Any:
-        """Remove a field and return its value; ``default`` if it is unset."""
-        value = self._part.pop(name, None)
-        return default if value is None else value
-
-    def has(self, name: str) -> bool:
-        """Whether a field has a value."""
-        return self._part.get(name) is not None
-
-    def inside(self, name: str) -> _Fields:
-        """Take a field that is an object, and return a reader for it."""
-        return self._with(self.take(name, {}), name)
-
-    def each(self, name: str) -> list[_Fields]:
-        """Take a field that is a list of objects, and return a reader for each."""
-        return [self._with(entry, f"{name}.{number}") for number, entry in enumerate(self.take_list(name))]
-
-    def take_list(self, name: str) -> list[Any]:
-        """Take a field that must be a list; empty if it is unset."""
-        entries = self.take(name, [])
-        if not isinstance(entries, list):
-            raise _UnconvertibleError(f"spec.{self._path}{name} isn't a list: start each entry with a hyphen")
-        return entries
-
-    def take_number(self, name: str) -> int | None:
-        """Take a field that must be a whole number, quoted or not; None if it is unset."""
-        if (value := self.take(name)) is None:
-            return None
-        if not re.fullmatch(r"[0-9]+", text := _config_value(value).strip()) or isinstance(value, list):
-            raise _UnconvertibleError(f"spec.{self._path}{name} is {value}: set a whole number")
-        return int(text)
-
-    def _with(self, part: Any, name: str) -> _Fields:
-        self._inner.append(_Fields(_read_fields(part, f"spec.{self._path}{name}"), f"{self._path}{name}."))
-        return self._inner[-1]
-
-    def paths(self) -> list[str]:
-        """Paths of the fields that haven't been taken."""
-        own = [f"{self._path}{name}" for name in self._part]
-        return own + [path for inner in self._inner for path in inner.paths()]
-
-
-def _convert_topic(name: str, fields: _Fields, draft: _Draft) -> tuple[str, str, dict[str, Any]]:
+def _convert_topic(
+    name: str, fields: StrimziFields, draft: _Draft, old: OldCluster | None
+) -> tuple[str, str, dict[str, Any]]:
     real = _text(fields.take("topicName", name), "topicName")
     spec: dict[str, Any] = {}
     for size, default in (("partitions", DEFAULT_PARTITIONS), ("replicas", DEFAULT_REPLICAS)):
         if (number := fields.take_number(size)) is not None:
             spec[size] = number
+        elif old is not None:
+            spec |= _convert_default_size(size, old.topic_defaults[size], default, draft)
         else:
             draft.notes.append(
                 f"spec.{size} isn't set, so Sluice uses {default} for a new topic, whereas Strimzi uses the brokers'"
                 " default. An existing topic keeps its current number"
             )
     config = {}
-    for key, value in _read_fields(fields.take("config"), "spec.config").items():
+    for key, value in read_fields(fields.take("config"), "spec.config").items():
         if any(isinstance(item, Mapping | None) for item in (value if isinstance(value, list) else [value])):
             draft.left_out.append(
                 f"spec.config.{key} is empty or contains nested fields: set a single value, or remove the setting"
             )
-        elif why := explain_undeclarable(key, text := _config_value(value), spec.get("replicas", DEFAULT_REPLICAS)):
+        elif why := explain_undeclarable(key, text := format_setting(value), spec.get("replicas", DEFAULT_REPLICAS)):
             draft.left_out.append(f"spec.config.{key} {text}: {why}")
         else:
             config[key] = text
@@ -303,40 +273,115 @@ def _convert_topic(name: str, fields: _Fields, draft: _Draft) -> tuple[str, str,
     return "Topic", real, spec
 
 
-def _convert_user(name: str, fields: _Fields, draft: _Draft) -> tuple[str, str, dict[str, Any]]:
+def _convert_default_size(size: str, of_brokers: int, of_sluice: int, draft: _Draft) -> dict[str, int]:
+    if of_brokers == of_sluice:
+        return {}
+    draft.notes.append(
+        f"spec.{size} isn't set, so the Topic has the brokers' default of {of_brokers}. If the existing topic has"
+        " another number, write that number"
+    )
+    return {size: of_brokers}
+
+
+def _convert_user(
+    name: str, fields: StrimziFields, draft: _Draft, old: OldCluster | None
+) -> tuple[str, str, dict[str, Any]]:
     authentication = fields.inside("authentication")
     type_ = authentication.take("type")
     if type_ is not None and str(type_) not in _AUTHENTICATION:
-        raise _UnconvertibleError(f"spec.authentication.type {type_} has no equivalent in Sluice")
+        raise UnconvertibleError(f"spec.authentication.type {type_} has no equivalent in Sluice")
     way = AuthenticationType.EXTERNAL if type_ is None else _AUTHENTICATION[type_]
-    if way is AuthenticationType.TLS or type_ == "tls-external":
-        draft.notes.append(
-            "the principal is User:NAME in a cluster that Sluice runs, but User:CN=NAME in a cluster that Strimzi"
-            " runs. To manage the principal in Strimzi's cluster, set authentication: External and userName: CN=NAME"
-        )
     spec: dict[str, Any] = {"authentication": way.value}
-    if way is AuthenticationType.TLS:
-        spec |= _convert_validity(authentication, draft)
-    if way is AuthenticationType.SCRAM_SHA_512:
-        spec |= _convert_password(name, authentication, draft)
-    authorization = fields.inside("authorization")
-    if (how := authorization.take("type", "simple")) != "simple":
-        raise _UnconvertibleError(f"spec.authorization.type {how} has no equivalent in Sluice")
-    if acls := [acl for rule in authorization.each("acls") if (acl := _keep_effective(_convert_acl(rule), draft))]:
+    if old is None:
+        spec |= _convert_credentials(name, way, authentication, draft)
+    else:
+        spec |= _keep_credentials(name, way, authentication, draft, old)
+    if old is not None and old.allows_everything(name_principal(name, type_)):
+        spec["acls"] = _allow_everything(fields, draft)
+    elif acls := _convert_acls(fields.inside("authorization"), draft):
         spec["acls"] = acls
+    elif type_ is not None:
+        draft.notes.append("the User has no ACLs, so it can do nothing in a cluster that Sluice runs")
     quotas = fields.inside("quotas")
-    if limits := {quota: value for quota in _QUOTAS if (value := quotas.take_number(quota)) is not None}:
+    limits = dict(old.quotas) if old is not None else {}
+    limits |= {quota: value for quota in QUOTAS if (value := quotas.take_number(quota)) is not None}
+    if limits:
         spec["quotas"] = limits
     return "User", name, spec
 
 
-def _convert_password(name: str, authentication: _Fields, draft: _Draft) -> dict[str, Any]:
+def _convert_credentials(
+    name: str, way: AuthenticationType, authentication: StrimziFields, draft: _Draft
+) -> dict[str, Any]:
+    """The fields for credentials that Sluice issues."""
+    if name_principal(name, authentication.peek("type")) != name:
+        draft.notes.append(
+            "the principal is User:NAME in a cluster that Sluice runs, but User:CN=NAME in a cluster that Strimzi"
+            " runs. To manage the principal in Strimzi's cluster, set authentication: External and userName: CN=NAME"
+        )
+    if way is AuthenticationType.EXTERNAL:
+        return {}
+    if way is AuthenticationType.TLS:
+        spec = _convert_validity(authentication, draft)
+    else:
+        spec = _convert_password(name, authentication, draft)
+    draft.notes.append(
+        f"clients find their credentials in the Secret NAME-{'client' if 'secretName' in spec else 'kafka'}, not in"
+        " Strimzi's Secret. If they read sasl.jaas.config, user.p12 or user.password, set strimziKeys: true"
+    )
+    return spec
+
+
+def _keep_credentials(
+    name: str, way: AuthenticationType, authentication: StrimziFields, draft: _Draft, old: OldCluster
+) -> dict[str, Any]:
+    """The fields with which the credentials in Strimzi's Secrets remain valid."""
+    if not authentication.has("type"):
+        draft.notes.append(
+            "the User has no credentials, like the KafkaUser. If its client has a password, set authentication:"
+            " SCRAM-SHA-512 and passwordSecretRef"
+        )
+    if way is AuthenticationType.EXTERNAL:
+        return {}
+    spec: dict[str, Any] = {"strimziKeys": True}
+    if way is AuthenticationType.SCRAM_SHA_512:
+        generated = {"passwordSecretRef": {"name": f"{old.secret_prefix}{name}", "key": "password"}}
+        return spec | (_convert_password(name, authentication, draft) or generated)
+    draft.left_out += [
+        f"{authentication.locate(days)} isn't converted, because a scheduled rotation would end Strimzi's certificate."
+        " Set keys.certificateLifetime when the client uses Sluice's Secret"
+        for days in ("validityDays", "renewalDays")
+        if authentication.take(days) is not None
+    ]
+    return spec
+
+
+def _allow_everything(fields: StrimziFields, draft: _Draft) -> list[dict[str, Any]]:
+    draft.notes.append(
+        "the old cluster allowed this user everything, so the User may do everything with topics, groups and"
+        " transactional ids. It can't change ACLs, passwords or the cluster's settings"
+    )
+    if fields.take("authorization") is not None:
+        draft.left_out.append(
+            "spec.authorization isn't converted, because the old cluster didn't check this user's ACLs. To restrict"
+            " the user, replace the User's acls"
+        )
+    return build_full_access(has_credentials=True)
+
+
+def _convert_acls(authorization: StrimziFields, draft: _Draft) -> list[dict[str, Any]]:
+    if (how := authorization.take("type", "simple")) != "simple":
+        raise UnconvertibleError(f"spec.authorization.type {how} has no equivalent in Sluice")
+    return [acl for rule in authorization.each("acls") if (acl := _keep_effective(_convert_acl(rule), draft))]
+
+
+def _convert_password(name: str, authentication: StrimziFields, draft: _Draft) -> dict[str, Any]:
     if not authentication.has("password"):
         return {}
     reference = authentication.inside("password").inside("valueFrom").inside("secretKeyRef")
     source = {part: reference.take(part) for part in ("name", "key")}
     if not all(isinstance(value, str) and value for value in source.values()):
-        raise _UnconvertibleError(
+        raise UnconvertibleError(
             "spec.authentication.password needs valueFrom.secretKeyRef with name and key as strings"
         )
     if reference.take("optional"):
@@ -353,7 +398,7 @@ def _convert_password(name: str, authentication: _Fields, draft: _Draft) -> dict
     return {"passwordSecretRef": source, "secretName": f"{name}-client"}
 
 
-def _convert_validity(authentication: _Fields, draft: _Draft) -> dict[str, Any]:
+def _convert_validity(authentication: StrimziFields, draft: _Draft) -> dict[str, Any]:
     """Strimzi renews a certificate ``renewalDays`` before its end. Here it ends ``maxOverlap`` after its renewal."""
     validity, renewal = map(authentication.take_number, ("validityDays", "renewalDays"))
     if validity is None and renewal is None:
@@ -377,18 +422,18 @@ def _convert_validity(authentication: _Fields, draft: _Draft) -> dict[str, Any]:
 _CONVERSIONS: Final = {"KafkaTopic": _convert_topic, "KafkaUser": _convert_user}
 
 
-def _convert_acl(fields: _Fields) -> dict[str, Any]:
+def _convert_acl(fields: StrimziFields) -> dict[str, Any]:
     resource = fields.inside("resource")
     acl: dict[str, Any] = {"resource": _translate_word(_RESOURCES, resource.take("type"), "resource")}
     pattern = _translate_word(_PATTERNS, resource.take("patternType", "literal"), "pattern type")
     if (name := resource.take("name")) is not None and acl["resource"] != ResourceType.CLUSTER.value:
         acl["name"] = _text(name, "the name of an ACL's resource")
     elif acl["resource"] != ResourceType.CLUSTER.value:
-        raise _UnconvertibleError(f'an ACL on a {acl["resource"]} has no resource.name: set one, or "*" for all')
+        raise UnconvertibleError(f'an ACL on a {acl["resource"]} has no resource.name: set one, or "*" for all')
     if pattern != "Literal":
         acl["pattern"] = pattern
     if fields.has("operation") and fields.has("operations"):
-        raise _UnconvertibleError("an ACL has both operation and operations: list all of them in operations")
+        raise UnconvertibleError("an ACL has both operation and operations: list all of them in operations")
     single = fields.take("operation")
     operations = fields.take_list("operations") or ([] if single is None else [single])
     acl["operations"] = [_translate_word(_OPERATIONS, operation, "operation") for operation in operations]
@@ -414,33 +459,14 @@ def _keep_effective(acl: dict[str, Any], draft: _Draft) -> dict[str, Any] | None
 def _translate_word(words: Mapping[str, str], value: Any, what: str) -> str:
     word = words.get(str(value).lower())
     if word is None:
-        raise _UnconvertibleError(f"an ACL has the {what} {value}, which has no equivalent in Sluice")
+        raise UnconvertibleError(f"an ACL has the {what} {value}, which has no equivalent in Sluice")
     return word
 
 
 def _text(value: Any, what: str) -> str:
     if not isinstance(value, str):
-        raise _UnconvertibleError(f"{what} {value} isn't a string: put it in quotes")
+        raise UnconvertibleError(f"{what} {value} isn't a string: put it in quotes")
     return value
-
-
-def _config_value(value: Any) -> str:
-    """A configuration value as Kafka writes it."""
-    if isinstance(value, bool):
-        return str(value).lower()
-    if isinstance(value, float) and value.is_integer():  # such as 6.048e+8
-        return str(int(value))
-    if isinstance(value, Sequence) and not isinstance(value, str):
-        return ",".join(map(_config_value, value))
-    return str(value)
-
-
-def _read_fields(part: Any, path: str) -> Part:
-    if isinstance(part, list):
-        raise _UnconvertibleError(f"{path} is a list: write its fields as key: value, without hyphens")
-    if not isinstance(part, Mapping | None):
-        raise _UnconvertibleError(f"{path} isn't an object with fields")
-    return {str(key): value for key, value in (part or {}).items()}
 
 
 def _list_texts(part: Any) -> Iterator[str]:
@@ -453,23 +479,38 @@ def _list_texts(part: Any) -> Iterator[str]:
 
 def select_objects(documents: Iterable[Any], chosen: str | None, report: Conversion) -> list[Body]:
     """The KafkaTopics and KafkaUsers of the only Strimzi cluster, or of the ``chosen`` one. Others are reported."""
-    bodies, others = [], Counter[str]()
-    for body in _list_objects(documents):
+    bodies, kafkas, others = [], [], Counter[str]()
+    for body in list_objects(documents):
         kind, group = str(body.get("kind") or "without a kind"), str(body.get("apiVersion")).partition("/")[0]
-        if kind in STRIMZI_KINDS and group in _GROUPS:
+        if kind in STRIMZI_KINDS and group in STRIMZI_GROUPS:
             bodies.append(body)
-        elif kind.lower() in map(str.lower, STRIMZI_KINDS) or (group in _GROUPS and not body.get("kind")):
+        elif kind.lower() in map(str.lower, STRIMZI_KINDS) or (group in STRIMZI_GROUPS and not body.get("kind")):
             report.left_out.append(
                 f"{name_object(body)}: Sluice converts the kinds {' and '.join(STRIMZI_KINDS)} of"
-                f" {' and '.join(_GROUPS)}, but this object has apiVersion {body.get('apiVersion') or '(none)'}"
+                f" {' and '.join(STRIMZI_GROUPS)}, but this object has apiVersion {body.get('apiVersion') or '(none)'}"
             )
         else:
             others[kind] += 1
-            if kind == "Kafka" and group in _GROUPS:
+            if kind == "Kafka" and group in STRIMZI_GROUPS:
                 report.notes += _describe_racks(body)
+                kafkas.append(body)
     if others:
         report.ignored.append("other kinds: " + ", ".join(f"{kind} ({others[kind]})" for kind in sorted(others)))
-    return _select_cluster(bodies, chosen, report) if bodies else []
+    selected = _select_cluster(bodies, chosen, report) if bodies else []
+    for kafka in kafkas:
+        report.notes += _describe_missing_authorizer(kafka, selected)
+    return selected
+
+
+def _describe_missing_authorizer(kafka: Body, bodies: Iterable[Body]) -> Iterator[str]:
+    """A note if a Strimzi Kafka checks no ACLs, and some of these objects are its users."""
+    clusters = {find_cluster_label(body) for body in bodies if body["kind"] == "KafkaUser"}
+    has_users = not clusters.isdisjoint({None, str(get_part(kafka, "metadata").get("name"))})
+    if has_users and not get_part(get_part(kafka, "spec"), "kafka").get("authorization"):
+        yield (
+            f"{name_object(kafka)} has no authorization, so it allows every user everything. A cluster that Sluice"
+            " runs always checks ACLs: add ACLs to the Users, or convert the cluster too with --with-cluster"
+        )
 
 
 def _describe_racks(kafka: Body) -> Iterator[str]:
@@ -482,7 +523,7 @@ def _describe_racks(kafka: Body) -> Iterator[str]:
 
 
 def _select_cluster(bodies: list[Body], chosen: str | None, report: Conversion) -> list[Body]:
-    clusters = Counter(filter(None, map(_find_cluster, bodies)))
+    clusters = Counter(filter(None, map(find_cluster_label, bodies)))
     names = ", ".join(sorted(clusters))
     if chosen is None and len(clusters) > 1:
         report.left_out.append(
@@ -494,16 +535,16 @@ def _select_cluster(bodies: list[Body], chosen: str | None, report: Conversion) 
         return bodies
     if chosen not in clusters:
         then = f"set --strimzi-cluster to one of {names}" if clusters else "leave out --strimzi-cluster"
-        report.left_out.append(f"all objects: none has the label {_CLUSTER_LABELS[0]}={chosen}: {then}")
+        report.left_out.append(f"all objects: none has the label {CLUSTER_LABELS[0]}={chosen}: {then}")
         return []
     if others := sorted(clusters.keys() - {chosen}):
         report.ignored.append("other Kafka clusters: " + ", ".join(f"{name} ({clusters[name]})" for name in others))
     report.left_out += [
-        f"{name_object(body)}: it isn't assigned to a Kafka cluster: add the label {_CLUSTER_LABELS[0]}"
+        f"{name_object(body)}: it isn't assigned to a Kafka cluster: add the label {CLUSTER_LABELS[0]}"
         for body in bodies
-        if _find_cluster(body) is None
+        if find_cluster_label(body) is None
     ]
-    return [body for body in bodies if _find_cluster(body) == chosen]
+    return [body for body in bodies if find_cluster_label(body) == chosen]
 
 
 def list_namespaces(bodies: Iterable[Body]) -> list[str]:
@@ -536,18 +577,20 @@ def _is_in(mark: str, domains: Iterable[str]) -> bool:
     return "/" in mark and any(f".{mark.partition('/')[0]}".endswith(f".{domain}") for domain in domains)
 
 
-def _find_cluster(body: Body) -> str | None:
+def find_cluster_label(body: Body) -> str | None:
+    """The name of the Kafka that an object's label assigns it to."""
     labels = get_part(get_part(body, "metadata"), "labels")
-    return next((str(labels[label]) for label in _CLUSTER_LABELS if labels.get(label)), None)
+    return next((str(labels[label]) for label in CLUSTER_LABELS if labels.get(label)), None)
 
 
-def _list_objects(documents: Iterable[Any]) -> Iterator[Body]:
+def list_objects(documents: Iterable[Any]) -> Iterator[Body]:
+    """The objects in parsed documents, including those in lists."""
     for document in documents:
         if isinstance(document, list):
-            yield from _list_objects(document)
+            yield from list_objects(document)
         elif not isinstance(document, Mapping):
             continue
         elif isinstance(items := document.get("items"), list) and str(document.get("kind", "List")).endswith("List"):
-            yield from _list_objects(items)
+            yield from list_objects(items)
         else:
             yield document

@@ -1,0 +1,92 @@
+"""``sluice import --with-cluster`` converts a directory as people keep it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import yaml
+from typer.testing import CliRunner, Result
+
+from sluice.cli.main import app
+from tests.unit.plan.importing.test_strimzi_cluster import PLAIN, build_kafka, build_object, build_pool, build_user
+
+
+def write_files(folder: Path, files: dict[str, Any]) -> None:
+    for name, content in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(content if isinstance(content, str) else yaml.safe_dump_all(content))
+
+
+def convert(folder: Path, *flags: str) -> Result:
+    return CliRunner().invoke(app, ["import", "main", "--from-strimzi", str(folder), "--with-cluster", *flags])
+
+
+def test_a_repository_becomes_files_that_pass_the_check(tmp_path: Path) -> None:
+    files = {
+        "base/kafka.yaml": [build_kafka(), build_pool()],
+        "base/kustomization.yaml": "resources: [kafka.yaml]",
+        "teams/desk/all.yml": [build_user("desk", "scram-sha-512"), build_object("KafkaTopic", "loans", {})],
+        "teams/desk/deployment.yaml": "image: {{ .Values.kafkaClient }}",
+    }
+    write_files(tmp_path / "old", files)
+    result = convert(tmp_path / "old", "--to", str(tmp_path / "new"))
+    assert result.exit_code == 0, result.stderr
+    assert result.stderr.startswith("would stop a client, unless you handle it during the move:\n")
+    assert "1 MessagingCluster, 1 Topic, 2 Users" in result.stderr
+    written = {file.name for file in (tmp_path / "new").iterdir()}
+    assert written == {"messagingclusters.yaml", "topics.yaml", "users.yaml"}
+    assert CliRunner().invoke(app, ["check", str(tmp_path / "new")]).exit_code == 0
+
+
+def test_a_confirmation_is_asked_for_and_never_written(tmp_path: Path) -> None:
+    write_files(tmp_path, {"all.yaml": [build_kafka(listeners=[PLAIN | {"type": "loadbalancer"}]), build_pool()]})
+    result = convert(tmp_path)
+    assert result.exit_code == 1
+    assert "allowExternalAccess" not in result.stdout
+    assert "allowExternalAccess: true" in result.stderr.partition("to confirm or correct before you apply:\n")[2]
+
+
+def test_a_setting_that_admission_would_reject_is_reported(tmp_path: Path) -> None:
+    kafka = build_kafka(config={"default.replication.factor": 5})
+    write_files(tmp_path, {"all.yaml": [kafka, build_pool()]})
+    result = convert(tmp_path)
+    assert result.exit_code == 1
+    assert "MessagingCluster main: spec.config sets default.replication.factor to 5" in result.stderr
+
+
+def test_the_report_begins_with_the_files_that_were_not_used(tmp_path: Path) -> None:
+    files = {
+        "all.yaml": [build_kafka(), build_pool()],
+        "kustomization.yaml": "patches: [{path: listeners.yaml}]",
+        "users.yaml": "kind: KafkaUser\nmetadata: {{ .Values.user }}",
+        "more.yaml.j2": "kind: KafkaUser",
+    }
+    write_files(tmp_path, files)
+    result = convert(tmp_path)
+    first = result.stderr.partition("would stop a client, unless")[0]
+    assert (result.exit_code, first.splitlines()[0]) == (1, "would stop a client:")
+    for text in ("kustomization.yaml isn't applied", "users.yaml can't be read", "more.yaml.j2 is skipped"):
+        assert text in first
+
+
+def test_nothing_is_written_without_the_cluster(tmp_path: Path) -> None:
+    write_files(tmp_path, {"user.yaml": [build_user("desk", "tls")], "kafka.yaml": "kind: Kafka\nspec: {{ .spec }}"})
+    result = convert(tmp_path)
+    assert (result.exit_code, result.stdout) == (1, "")
+    assert "kafka.yaml can't be read: it is a template" in result.stderr
+
+
+def test_the_flag_needs_strimzis_manifests() -> None:
+    assert CliRunner().invoke(app, ["import", "main", "--with-cluster"]).exit_code == 2
+
+
+def test_without_the_flag_no_cluster_is_written_and_lost_access_is_reported(tmp_path: Path) -> None:
+    write_files(tmp_path, {"all.yaml": [build_kafka(), build_pool(), build_user("desk", "scram-sha-512")]})
+    result = CliRunner().invoke(app, ["import", "main", "--from-strimzi", str(tmp_path)])
+    (user,) = yaml.safe_load_all(result.stdout)
+    assert user["spec"] == {"clusterRef": {"name": "main"}, "authentication": "SCRAM-SHA-512"}
+    assert result.exit_code == 0
+    assert result.stderr.startswith("written: 0 Topics, 1 User, 0 ConsumerGroups\n")
+    for text in ("Kafka library has no authorization", "desk: the User has no ACLs", "Secret NAME-kafka"):
+        assert text in result.stderr
