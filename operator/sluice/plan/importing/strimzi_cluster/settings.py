@@ -132,7 +132,7 @@ def convert_log_levels(kafka: StrimziFields) -> dict[str, str]:
             logger = format_setting(loggers.peek(name_key))
         else:
             continue
-        if level in LogLevel and logger not in SUPERVISOR_LOGGERS:
+        if level in LogLevel.__members__ and logger not in SUPERVISOR_LOGGERS:
             levels[logger] = level
             loggers.take(key)
             loggers.take(name_key)
