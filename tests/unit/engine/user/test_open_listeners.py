@@ -345,6 +345,21 @@ async def test_old_credentials_end_before_the_listener_opens_and_never_come_back
     assert not world.status(LEGACY).get("formerLogins")
 
 
+async def test_tokens_end_when_the_user_gives_up_authentication(world):
+    listeners = [
+        *world.get(CLUSTER)["spec"]["listeners"],
+        {"name": "sa", "port": 9095, "authentication": "ServiceAccount"},
+    ]
+    served = [*world.status(CLUSTER)["listeners"], {"name": "sa", "bootstrapServers": "kafka:1"}]
+    world.merge(CLUSTER, {"spec": {"listeners": listeners}, "status": {"listeners": served}})
+    await apply_legacy(world, "ServiceAccount", serviceAccountName="app")
+    assert "Token:legacy" in {acl.principal for acl in world.acls}
+    assert await apply_legacy(world) == {}
+    assert "Token:legacy" not in {acl.principal for acl in world.acls}
+    assert "tokens" not in world.status(LEGACY)
+    assert may_write(world)
+
+
 async def test_anonymous_clients_never_meet_the_rights_that_the_user_gets_with_credentials(world):
     await apply_legacy(world)
     seen = []
