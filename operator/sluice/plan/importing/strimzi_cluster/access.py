@@ -44,7 +44,10 @@ def read_old_cluster(spec: StrimziFields, report: FieldReport) -> OldCluster:
 
 
 def _read_secret_prefix(spec: StrimziFields, report: FieldReport) -> str:
-    operator = spec.inside("entityOperator").inside("userOperator")
+    operators = spec.inside("entityOperator")
+    if not operators.peek("userOperator"):
+        return ""
+    operator = operators.inside("userOperator")
     prefix = operator.take_text("secretPrefix") or ""
     report.add(FieldOutcome.HARMLESS, operator, "secretPrefix", "used only to find the passwords in Strimzi's Secrets")
     return prefix
