@@ -74,7 +74,7 @@ def convert_documents(documents: Sequence[Body], namespace: str) -> list[Body]:
 
 
 def _read_objects(source: Path) -> list[Body]:
-    objects = []
+    objects: list[Body] = []
     for document in read_manifests(str(source), ["Kafka"]).documents:
         if isinstance(document, dict):
             objects += document.get("items") or [document]
