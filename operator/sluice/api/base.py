@@ -217,6 +217,7 @@ class ConditionType(StrEnum):
     VOLUMES_CAN_GROW = "VolumesCanGrow"
     LOG_LEVELS_APPLIED = "LogLevelsApplied"
     OPEN_LISTENERS_SUPPORTED = "OpenListenersSupported"
+    BOOTSTRAP_SERVICES_READY = "BootstrapServicesReady"
     PRINCIPALS_MANAGED = "PrincipalsManaged"
     ALL_TOPICS_ARCHIVED = "AllTopicsArchived"
     WITHOUT_GAPS = "WithoutGaps"

@@ -93,6 +93,14 @@ class BootstrapService(Model):
         ),
         description="Name of the Service, in the cluster's namespace.",
     )
+    clients_stopped_for: str | None = Field(
+        default=None,
+        min_length=1,
+        max_length=100,
+        description="Set this to the cluster's `status.clusterId` to confirm that all clients that have used the name "
+        "for another Kafka cluster are stopped. Sluice creates the Service only then, because a running consumer "
+        "would skip or repeat records. You can't set it while the cluster is a standby or is being restored.",
+    )
 
 
 class MessagingClusterSpec(Model):
@@ -271,7 +279,8 @@ class MessagingClusterSpec(Model):
         default_factory=list,
         max_length=10,
         description="Further Services through which clients find the brokers, such as `my-cluster-kafka-bootstrap`. "
-        "Each has the ports of all `ClusterIP` listeners, and the brokers' certificates include its name.",
+        "Each has the ports of all `ClusterIP` listeners, and the brokers' certificates include its name. The "
+        "`BootstrapServicesReady` condition reports whether the Services exist.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
     )
     template: PodTemplate = Field(

@@ -64,7 +64,8 @@ class CertificateSource(Model):
     ca_secret_ref: SecretKeyReference | None = Field(
         default=None,
         description="Additional CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root CA. You "
-        "don't have to add public root CAs.",
+        "don't have to add public root CAs. If the Secret in `secretName` contains only `ca.key`, as Strimzi's does, "
+        "this is the CA's own certificate.",
     )
 
 

@@ -28,6 +28,7 @@ class Reason(StrEnum):
     CREATING_NODES = "CreatingNodes"
     WAITING_FOR_NODES = "WaitingForNodes"
     WAITING_FOR_ADDRESS = "WaitingForAddress"
+    CONFIRMATION_REQUIRED = "ConfirmationRequired"
     GATEWAY_API_MISSING = "GatewayAPIMissing"
     GATEWAY_NOT_FOUND = "GatewayNotFound"
     WAITING_FOR_GATEWAY = "WaitingForGateway"

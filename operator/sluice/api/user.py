@@ -324,7 +324,8 @@ class UserSpec(Model):
         default=False,
         json_schema_extra=omit_default(),
         description="Whether the Secret also has the keys that Strimzi writes: `sasl.jaas.config` for a password, or "
-        "`user.p12` and `user.password` for a certificate.",
+        "`user.p12` and `user.password` for a certificate. If the cluster has `keys.clientsCa`, a User that is "
+        "created with this field also accepts existing certificates from that CA for its plain name.",
     )
     restart_on_rotation: list[WorkloadName] | None = Field(
         default=None,

@@ -21,6 +21,8 @@ instead of replacing them with credentials that brokers refuse."""
 LONGEST_LABEL: Final = 63
 PASSWORD_RECORD: Final = "password.record"  # noqa: S105 - the name of a key
 """Key in a User's Secret for Sluice's record of passwords from ``passwordSecretRef``. Clients don't need it."""
+KEYSTORE: Final = "user.p12"
+KEYSTORE_PASSWORD: Final = "user.password"  # noqa: S105 - the name of a key
 _NOT_ASCII: Final = re.compile(r"[^\x00-\x7f]+")
 
 _JAVA: Final[dict[str, str]] = {
@@ -58,6 +60,14 @@ _PROVIDER: Final = {
 
 
 @dataclass(frozen=True)
+class ClientKeystore:
+    """A PKCS #12 file with a client's certificate and key, and the password of both the file and the key."""
+
+    content: bytes = field(repr=False)
+    password: str = field(repr=False)
+
+
+@dataclass(frozen=True)
 class ClientAccess:
     """A user's connection settings: addresses, trusted CA, and credentials (a certificate or a password).
 
@@ -74,6 +84,7 @@ class ClientAccess:
     listener: str | None = None
     token_file: str | None = None
     password_record: str | None = field(default=None, repr=False)
+    keystore: ClientKeystore | None = None
 
     @property
     def security_protocol(self) -> str:
@@ -149,17 +160,28 @@ def secret_data(access: ClientAccess) -> dict[str, str]:
     return {key: value for key, value in parts.items() if value}
 
 
+def strimzi_entries(access: ClientAccess) -> dict[str, str | bytes]:
+    """The further entries of a User's Secret that a KafkaUser's Secret has."""
+    entries: dict[str, str | bytes] = {}
+    if access.password:
+        entries[_JAAS] = scram_jaas(access.user_name, access.password)
+    if access.keystore is not None:
+        entries[KEYSTORE] = access.keystore.content
+        entries[KEYSTORE_PASSWORD] = access.keystore.password
+    return entries
+
+
 def user_secret(
     *,
     name: str,
     namespace: str,
     user: str,
     cluster: str,
-    data: Mapping[str, str],
+    data: Mapping[str, str | bytes],
     annotations: Mapping[str, str],
 ) -> dict[str, Any]:
     """Build a User's Secret, without owner reference: it may outlive the User, and a new one of that name adopts it."""
-    suffix = _WITH_LOGIN if "~" in data.get("username", "") else ""
+    suffix = _WITH_LOGIN if "~" in str(data.get("username", "")) else ""
     metadata: dict[str, Any] = {
         "name": name,
         "namespace": namespace,
@@ -175,8 +197,12 @@ def user_secret(
         "kind": "Secret",
         "metadata": metadata,
         "type": "Opaque",
-        "data": {key: base64.b64encode(value.encode()).decode() for key, value in data.items()},
+        "data": {key: _encode(value) for key, value in data.items()},
     }
+
+
+def _encode(value: str | bytes) -> str:
+    return base64.b64encode(value.encode() if isinstance(value, str) else value).decode()
 
 
 def is_secret_of_user(secret: Mapping[str, Any], namespace: str, user: str) -> bool:

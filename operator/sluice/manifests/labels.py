@@ -20,7 +20,7 @@ LISTENER: Final = f"{GROUP}/listener"
 REPLAY_JOB: Final = f"{GROUP}/replayjob"
 PART: Final = f"{GROUP}/part"
 """Label for the content of a node's ConfigMap or Secret: ``config``, ``tls`` or ``listeners`` (deleted when nothing
-refers to them), or ``placements``.
+refers to them), or ``placements``. On a Service of ``spec.bootstrapServices``: ``bootstrap``.
 """
 
 REVISION_ANNOTATION: Final = f"{GROUP}/revision"
@@ -34,7 +34,7 @@ RESTARTING_ANNOTATION: Final = f"{GROUP}/restarting"
 ORIGIN_ANNOTATION: Final = f"{GROUP}/origin"
 """On StatefulSets: hashes of the user's spec, and of the release of Sluice that built the node from it."""
 CLUSTER_ID_ANNOTATION: Final = f"{GROUP}/cluster-id"
-"""On volumes: the Kafka cluster whose data is on them."""
+"""On volumes: the Kafka cluster whose data is on them. On a further bootstrap Service: the one that it is for."""
 RETIRED_ANNOTATION: Final = f"{GROUP}/retired"
 """On volumes: the time at which their broker was removed, which made their data obsolete."""
 DISK_CHECKED_ANNOTATION: Final = f"{GROUP}/disk-checked"

@@ -10,6 +10,9 @@ from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body, metadata
 from sluice.manifests.node import Node
 
+BOOTSTRAP_PART: Final = "bootstrap"
+"""Value of `labels.PART` on the Services of ``spec.bootstrapServices``."""
+_FORMER: Final = "former-"
 _NODE_ID: Final = "{nodeId}"
 """Placeholder for a broker's id in hosts and annotations of listeners."""
 
@@ -83,12 +86,37 @@ def listener_services(
     return built
 
 
+def further_bootstrap_service(
+    name: str, cluster: str, namespace: str, kafka_id: str, sources: Sequence[Body], owner: Mapping[str, Any]
+) -> Body:
+    """Build a Service that combines ``sources``, the bootstrap Services of the listeners inside Kubernetes.
+
+    Their ports are copied, so that it reaches the same pods as they do while a listener is being changed.
+    """
+    ports: dict[int, Body] = {}
+    for source in sources:
+        for port in source["spec"]["ports"]:
+            number = port["port"]
+            is_former = port["name"].startswith(_FORMER)
+            if not is_former or number not in ports:  # one listener's old port may be another's new one
+                ports[number] = _port(port["name"], number, port["targetPort"])
+    spec: Body = {
+        "type": "ClusterIP",
+        "selector": labels.brokers_selector(cluster),
+        "ports": [ports[number] for number in sorted(ports)],
+    }
+    if any(source["spec"].get("publishNotReadyAddresses") for source in sources):
+        spec["publishNotReadyAddresses"] = True
+    marks = {**labels.cluster_labels(cluster), labels.PART: BOOTSTRAP_PART}
+    return _service(name, namespace, marks, owner, spec, {labels.CLUSTER_ID_ANNOTATION: kafka_id})
+
+
 def _spec(
     listener: Listener, former: Sequence[int], target: int | str, selector: Mapping[str, str], node_port: int | None
 ) -> Body:
     ports = [_port(names.client_port(listener.name), listener.port, target)]
     if listener.type is not ListenerType.NODE_PORT:
-        ports += [_port(f"former-{port}", port, target) for port in former]
+        ports += [_port(f"{_FORMER}{port}", port, target) for port in former]
     elif node_port is not None:
         ports[0]["nodePort"] = node_port
     # A Gateway finds the broker by a Service of the usual type.

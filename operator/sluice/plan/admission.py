@@ -44,6 +44,7 @@ from sluice.plan.admission_of_tenants import (
 from sluice.plan.archive.compliance_locks import warn_of_lock_changes
 from sluice.plan.archive.expiry import explain_shorter_keep
 from sluice.plan.archive.spec_checks import list_archive_mistakes
+from sluice.plan.cluster.bootstrap_services import refuse_early_confirmations
 from sluice.plan.cluster.broker_config import list_replication_refusals
 from sluice.plan.cluster.identity import version_key
 from sluice.plan.cluster.listener_changes import warn_of_listener_changes
@@ -134,6 +135,7 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
         refusals += list_window_errors(spec.maintenance_windows)
         refusals += [*_check_volume_sizes(old_body, spec), *refuse_own_namespace(body, old_body, spec)]
         refusals += check_removed_ids(body, old_body)[0]
+        refusals += refuse_early_confirmations(body, old_body)
         if not view.allow_open_listeners:
             refusals += refuse_forbidden_listeners(body, old_body)
         refusals += sorted(known_conflicts(body) - known_conflicts(old_body))

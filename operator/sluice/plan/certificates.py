@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.cluster import BootstrapService
 from sluice.api.listener import Listener
 from sluice.manifests import names
 from sluice.manifests.names import USUAL_DOMAIN
@@ -140,19 +141,30 @@ def why_renew(facts: CertificateFacts | None, common_name: str, wanted: Collecti
 
 
 def node_names(
-    node: Node, listeners: Iterable[Listener], outside_hosts: Iterable[str], domain: str = USUAL_DOMAIN
+    node: Node,
+    listeners: Iterable[Listener],
+    outside_hosts: Iterable[str],
+    domain: str = USUAL_DOMAIN,
+    further: Iterable[BootstrapService] = (),
 ) -> frozenset[str]:
     """The DNS names and IP addresses that a Kafka node's certificate has to cover.
 
     Args:
         outside_hosts: hosts and addresses at which outside listeners of this node and their bootstraps are reached.
         domain: DNS domain of the Kubernetes cluster.
+        further: the entries of ``spec.bootstrapServices``.
     """
-    hostnames = _forms(f"{node.pod}.{names.nodes_service(node.cluster)}", node.namespace, domain)
+    hostnames = service_name_forms(f"{node.pod}.{names.nodes_service(node.cluster)}", node.namespace, domain)
     if node.is_broker:
         for listener in listeners:
-            hostnames |= _forms(names.bootstrap_service(node.cluster, listener.name), node.namespace, domain)
-            hostnames |= _forms(names.broker_service(node.cluster, listener.name, node.id), node.namespace, domain)
+            hostnames |= service_name_forms(
+                names.bootstrap_service(node.cluster, listener.name), node.namespace, domain
+            )
+            hostnames |= service_name_forms(
+                names.broker_service(node.cluster, listener.name, node.id), node.namespace, domain
+            )
+        for service in further:
+            hostnames |= service_name_forms(service.name, node.namespace, domain)
         hostnames |= {host for host in outside_hosts if host}
     return frozenset(hostnames)
 
@@ -165,7 +177,7 @@ def _normalize_name(name: str) -> str:
         return name
 
 
-def _forms(name: str, namespace: str, domain: str) -> set[str]:
+def service_name_forms(name: str, namespace: str, domain: str) -> set[str]:
     """A Service's name as it may be written inside a Kubernetes cluster, which may answer under both domains."""
     service = f"{name}.{namespace}.svc"
     return {name, f"{name}.{namespace}", service, f"{service}.{USUAL_DOMAIN}", f"{service}.{domain}"}

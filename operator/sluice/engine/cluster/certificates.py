@@ -113,7 +113,8 @@ class ClusterCertificates:
         pairs: dict[int, KeyPair] = {}
         for node in nodes:
             listeners, domain = self._cluster.spec.listeners, self._context.settings.cluster_domain
-            wanted = certificates.node_names(node, listeners, hosts.get(node.id, frozenset()), domain)
+            further = self._cluster.spec.bootstrap_services
+            wanted = certificates.node_names(node, listeners, hosts.get(node.id, frozenset()), domain, further)
             known = [KeyPair(stored.get(f"{node.id}.crt", ""), stored.get(f"{node.id}.key", ""))]
             known += [self._running[node.name].pair] if node.name in self._running else []
             pairs[node.id] = self._leaf(secret_name, known, names.NODE_PRINCIPAL, wanted)

@@ -12,6 +12,7 @@ from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.api.listener import Listener
 from sluice.api.objects import Cluster
 from sluice.engine.cluster.advertised_hosts import hosts_in_use, listeners_in_use
+from sluice.engine.cluster.bootstrap_services import list_kept_bootstrap_services
 from sluice.engine.cluster.controllers import former_controllers
 from sluice.engine.cluster.encryption import PoolEncryption
 from sluice.engine.cluster.former_listeners import FormerListeners
@@ -201,7 +202,9 @@ class NodeBuilder:
         wants = [
             WantedFiles(
                 node,
-                node_names(node, listeners, where.hosts.get(node.id, ()), domain),
+                node_names(
+                    node, listeners, where.hosts.get(node.id, ()), domain, self._cluster.spec.bootstrap_services
+                ),
                 configs[node.id]["metadata"]["name"],
                 own.pairs,
             )
@@ -275,6 +278,7 @@ class NodeBuilder:
             await self._ensure_service(body, brokers)
             observed[service] = _address(self._objects.get("Service", service), known.get(service))
         used = observed.keys() | {body["metadata"]["name"] for body in self._former_listeners.list_services(brokers)}
+        used |= list_kept_bootstrap_services(self._objects, self._identity.cluster_id)
         for body in self._objects.all("Service"):
             meta = body["metadata"]
             is_unused = meta["name"] not in used and (meta.get("labels") or {}).get(labels.NODE_ID) not in spared

@@ -23,6 +23,7 @@ from sluice.kube.errors import ConflictError, ForbiddenError, InvalidError, Kube
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body, decode_secret, encode_secret_data, metadata, secret
 from sluice.manifests.pods import PodDependency
+from sluice.manifests.strimzi_objects import belongs_to_strimzi
 from sluice.plan.cluster.external_pod_mutations import with_rewritten_images
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.log_recovery import RecoveryProgress
@@ -324,6 +325,14 @@ class ClusterObjects:
             UserError: it is somebody else's.
         """
         meta = body["metadata"]
+        if not self.is_ours(body) and belongs_to_strimzi(body):
+            raise UserError(
+                Reason.CONFLICT,
+                f"{body['kind']} {meta['name']} belongs to Strimzi, but the cluster needs an object with that name. "
+                "Sluice doesn't change or take over Strimzi's objects. Create the MessagingCluster with another name. "
+                "To keep the address and the CAs that clients know, use spec.bootstrapServices, spec.keys.ca and "
+                "spec.keys.clientsCa",
+            )
         if not self.is_ours(body):
             what, marks = f"{body['kind']} {meta['name']}", ",".join(f"{k}={v}" for k, v in self._marks.items())
             raise UserError(
@@ -343,6 +352,12 @@ class ClusterObjects:
         if is_inherited or body["kind"] not in _WORKS_WHILE_DELETED or not self._has_nodes():
             raise WaitingError(Reason.PROGRESSING, message, retry_after=2.0)
         self._problems[Problem(Reason.PROGRESSING, message, waiting=True)] = None
+
+    def refuse_strimzi_secrets(self) -> None:
+        """Raise a `UserError` if a Secret that the cluster needs is Strimzi's, whose CA Secrets have the same names."""
+        for body in self.all("Secret"):
+            if belongs_to_strimzi(body) and not self.is_ours(body):
+                self.refuse_foreign(body)
 
     def _is_of_earlier_cluster(self, body: Mapping[str, Any]) -> bool:
         return any(

@@ -10,6 +10,7 @@ from functools import partial
 
 from sluice.api.objects import Cluster, Key
 from sluice.api.placement import Transfer
+from sluice.engine.cluster.bootstrap_services import BootstrapServices
 from sluice.engine.cluster.closure_step import check_closure, find_closing_archive
 from sluice.engine.cluster.deletion_policy import ClusterData
 from sluice.engine.cluster.disruption_budget import (
@@ -229,6 +230,8 @@ class ClusterReconciler:
         with objects.attempt():
             await tighten_disruption_budget(objects, observed.view.nodes)
         observed = replace(observed, keys=await load_keys(context, objects, observed.keys))
+        further = BootstrapServices(context, objects, observed.identity.cluster_id, observed.desired.nodes)
+        bootstrap = await further.ensure()
         kafka = await self._kafka.sync(cluster, objects, observed)
         view = mark_idle_nodes(objects, observed.view, kafka.state, kafka.away, context.clock())
         observed = replace(observed, view=view)
@@ -260,6 +263,7 @@ class ClusterReconciler:
             notes=[*self._list_notes(objects, observed, kafka), *requests.notes, *strays.notes],
             strays=strays,
             growth=growth,
+            bootstrap=bootstrap,
         )
         report = await self._run_checks(cluster, objects, report)
         report = replace(report, restore=await self._advance_restore(cluster, objects, report))
@@ -289,6 +293,8 @@ class ClusterReconciler:
             UserError, WaitingError: no node can be built, as with a damaged identity. Only the budget is updated then.
         """
         try:
+            with objects.attempt():
+                objects.refuse_strimzi_secrets()
             await stop_restored_nodes(objects)
             token_keys = await self._token_keys.ensure(objects)
             observed = await observe_cluster(self._context, objects, self._shake)

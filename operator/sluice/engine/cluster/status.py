@@ -94,6 +94,7 @@ class ClusterReport:
         growth: the condition on volumes that grow automatically, if there are any.
         log_levels: the condition on ``spec.logging``, if the cluster sets that.
         open_listener_support: the condition on the nodes' classes, if the cluster has an open listener.
+        bootstrap: the condition on ``spec.bootstrapServices``, if the cluster lists any.
         restore: the result of the restore or the standby. None: that step hasn't run yet.
         closure: whether the cluster is closed for a standby. None: that step hasn't run yet.
     """
@@ -110,6 +111,7 @@ class ClusterReport:
     growth: Sequence[Condition] = ()
     log_levels: Sequence[Condition] = ()
     open_listener_support: Sequence[Condition] = ()
+    bootstrap: Sequence[Condition] = ()
     strays: StrayFoldersView = field(default_factory=StrayFoldersView)
     advice: RebalanceAdviceStatus | None = None
     restore: RestoreResult | None = None
@@ -253,6 +255,8 @@ class ClusterReport:
             return MOVES_AGAIN
         if self.observed.desired.addresses.missing:
             return ADDRESS_AGAIN
+        if any(one.reason == Reason.CONFLICT for one in self.bootstrap):
+            return ADDRESS_AGAIN  # clients are stopped, and Sluice doesn't watch the Service that is in the way
         if any(one.reason == Reason.LOG_LEVELS_PENDING and one.status == "False" for one in self.log_levels):
             return LOG_LEVELS_AGAIN
         if kafka.fenced or not view.ready:
@@ -292,6 +296,7 @@ def build_cluster_status(cluster: Cluster, report: ClusterReport, now: datetime)
         *_principal_conditions(cluster, report.kafka.notes, now),
         *conditions.stamp_conditions(cluster, now, [*report.spread, *report.growth, *report.log_levels]),
         *conditions.stamp_conditions(cluster, now, report.open_listener_support),
+        *conditions.stamp_conditions(cluster, now, report.bootstrap),
     ]
     observed = build_observed_status(cluster, report).model_copy(update={"conditions": own})
     return complete_status(

@@ -24,6 +24,7 @@ MEASURED_CONDITIONS: Final[Mapping[str, Sequence[ConditionType]]] = {
         ConditionType.VOLUMES_CAN_GROW,
         ConditionType.LOG_LEVELS_APPLIED,
         ConditionType.OPEN_LISTENERS_SUPPORTED,
+        ConditionType.BOOTSTRAP_SERVICES_READY,
     ),
     "Topic": (
         ConditionType.KEPT_UNTIL_CONSUMED,

@@ -42,6 +42,7 @@ from sluice.plan.user.acl_and_quota_changes import acl_changes, quota_changes, u
 from sluice.plan.user.ineffective_acls import find_acl_problems
 from sluice.plan.user.login_names import ID_BYTES, is_login_of, login_acl, login_name
 from sluice.plan.user.old_login_removal import find_former_login, login_expiry
+from sluice.plan.user.previous_certificates import accepts_previous_certificates
 from sluice.plan.user.rotation import FoundCredentials, IssuedLogin, LoginReplacement, read_key_request
 from sluice.plan.user.scram import SCRAM, is_set_by_sluice
 
@@ -133,6 +134,9 @@ class RotatingCredentials(CredentialsStrategy):
             name, secrets.token_bytes(ID_BYTES)
         )
         if own is None:
+            wants_name = replacement.cause is Cause.FIRST and accepts_previous_certificates(user, self.cluster)
+            if wants_name and user_provided_password.may_have_own_name(user, found, self.observed, was_revoked=False):
+                return name
             return login
         if replacement.cause is not Cause.REVOCATION and self.cluster.spec.external is None:
             login = self._find_followed_successor(found) or login  # the name that clients use on the primary
@@ -165,7 +169,11 @@ class RotatingCredentials(CredentialsStrategy):
             if flaw := why_renew(certificate, issued.login, (), now):
                 why = f"a new certificate was needed, because {flaw}"
                 own = certificate is not None and certificate.common_name == issued.login
-                return LoginReplacement(Cause.ROTATION, why) if own else rotation.plan_repair(user, why)
+                if not own:
+                    return rotation.plan_repair(user, why)
+                keeps_name = issued.login == user_name(user) and accepts_previous_certificates(user, self.cluster)
+                if not keeps_name:  # otherwise `access_of` renews the certificate for the same login
+                    return LoginReplacement(Cause.ROTATION, why)
         elif user.spec.authentication.by_token:
             if self.secret.data.keys() & {"password", "user.crt"}:
                 return rotation.plan_repair(user, "the User now logs in with tokens")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import base64
 import hashlib
 import logging
 import secrets
@@ -25,20 +26,26 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.settings import with_port
 from sluice.kube.compare import needs_apply
 from sluice.kube.errors import NotFoundError
+from sluice.kube.pkcs12 import build_keystore, keystore_contains
 from sluice.kube.pki import AuthorityError, KeyPair, certificate_start, inspect_certificate, issue_certificate
 from sluice.manifests import labels, names
 from sluice.manifests.client_config import (
+    KEYSTORE,
+    KEYSTORE_PASSWORD,
     PASSWORD_RECORD,
     ClientAccess,
+    ClientKeystore,
     file_configurations,
     is_secret_of_user,
     secret_data,
+    strimzi_entries,
     user_secret,
 )
 from sluice.manifests.metadata import decode_secret
+from sluice.manifests.strimzi_objects import belongs_to_strimzi
 from sluice.manifests.tokens import token_file
 from sluice.plan.certificates import CertificateFacts, renewal_time, why_renew
-from sluice.plan.cluster.listeners import listener_at, listener_for
+from sluice.plan.cluster.listeners import find_listener_status, listener_at, listener_for
 from sluice.plan.user.acl_and_quota_changes import user_name
 from sluice.plan.user.adoption import SecretOrigin
 from sluice.plan.user.user_provided_password import MOST_EARLIER, compute_fingerprint, list_salts
@@ -53,7 +60,9 @@ DELETED_USER: Final = f"{GROUP}/deleted-user"
 """Label of a Secret whose User was deleted while its cluster was gone, and annotation with the principal's name."""
 NO_CLUSTER: Final = "none"
 """On a User's Secret, instead of Kafka's cluster id: Sluice has deleted the principal."""
-CREDENTIAL_KEYS: Final = frozenset({"password", "user.crt", "user.key"})
+CREDENTIAL_KEYS: Final = frozenset(
+    {"password", "user.crt", "user.key", KEYSTORE, KEYSTORE_PASSWORD, "sasl.jaas.config"}
+)
 PASSWORD_LENGTH: Final = 32
 _CLUSTER_SECRETS: Final = ContextVar[dict[tuple[str, str], dict[str, str]] | None]("cluster_secrets", default=None)
 """The cache of `cache_cluster_secrets`: decoded Secrets by namespace and name."""
@@ -158,6 +167,12 @@ async def read_user_secret(context: Context, user: User) -> UserSecret:
     name, former = secret_name(user), user.status.secret_name
     secret = await _get_secret(context, user.namespace, name)
     if secret is not None and not is_secret_of_user(secret, user.namespace, user.name):
+        if belongs_to_strimzi(secret):
+            raise UserError(
+                Reason.CONFLICT,
+                f"Secret {name} belongs to Strimzi, so Sluice doesn't change it. Set another name in spec.secretName. "
+                "To keep a KafkaUser's password, refer to its Secret in spec.passwordSecretRef",
+            )
         raise UserError(
             Reason.CONFLICT,
             f"Secret {name} already exists and doesn't belong to this User, so Sluice doesn't change it. Set another "
@@ -201,12 +216,15 @@ async def store_user_secret(
         APPLIED_ANNOTATION: applied,
         labels.LISTENER: access.listener,
     }
+    data: dict[str, str | bytes] = {**secret_data(access), **file_configurations(access, user.spec.secret_mount_path)}
+    if user.spec.strimzi_keys:
+        data |= strimzi_entries(access)
     desired = user_secret(
         name=secret.name,
         namespace=user.namespace,
         user=user.name,
         cluster=cluster.name,
-        data=secret_data(access) | file_configurations(access, user.spec.secret_mount_path),
+        data=data,
         annotations={key: value for key, value in notes.items() if value},
     )
     if secret.body is None or needs_apply(desired, secret.body, FIELD_MANAGER):  # it has just been read
@@ -280,7 +298,21 @@ async def access_of(
     if certificate is None:
         raise AuthorityError("a certificate that was just issued can't be read")
     access = replace(where, cert_pem=pair.cert_pem, key_pem=pair.key_pem)
+    if user.spec.strimzi_keys:
+        access = replace(access, keystore=_keep_or_build_keystore(secret, pair, user_name(user)))
     return access, (renewal_time(certificate), certificate.not_after)
+
+
+def _keep_or_build_keystore(secret: UserSecret, pair: KeyPair, alias: str) -> ClientKeystore:
+    """The Secret's keystore if it contains this certificate, or else a new one.
+
+    The password remains, because clients often read it from the environment and the keystore from a mounted file.
+    """
+    password = secret.data.get(KEYSTORE_PASSWORD) or new_password()
+    content = base64.b64decode(((secret.body or {}).get("data") or {}).get(KEYSTORE) or "")
+    if not keystore_contains(content, password, pair):
+        content = build_keystore(pair, alias, password)
+    return ClientKeystore(content, password)
 
 
 async def certificate_of(context: Context, cluster: Cluster, secret: UserSecret) -> CertificateFacts | None:
@@ -307,11 +339,12 @@ async def _read_addresses(context: Context, cluster: Cluster, user: User, secret
             f" {user.spec.authentication.value}: add one to its spec.listeners, or choose another authentication",
             retry_after=NO_LISTENER_SECONDS,
         )
-    servers = next((status.bootstrap_servers for status in cluster.status.listeners if status.name == listener), None)
-    if not servers:
+    entry = find_listener_status(cluster, listener)
+    if entry is None or not entry.bootstrap_servers:
         why = f"listener {listener} has no address yet, or isn't available on every broker yet"
         raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
-    return ClientAccess(name, servers, ca_pem=await trusted_ca(context, cluster), listener=listener)
+    ca_pem = await trusted_ca(context, cluster) if entry.uses_tls else None
+    return ClientAccess(name, entry.bootstrap_servers, tls=entry.uses_tls, ca_pem=ca_pem, listener=listener)
 
 
 async def trusted_ca(context: Context, cluster: Cluster) -> str:

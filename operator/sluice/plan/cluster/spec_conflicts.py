@@ -17,6 +17,7 @@ from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.reading import read
 from sluice.manifests.names import SUPERVISOR_PORT
+from sluice.manifests.strimzi_objects import POD_SELECTOR_LABEL
 from sluice.plan.cluster.broker_config import list_low_replication
 from sluice.plan.cluster.claim_settings import list_metadata_conflicts
 from sluice.plan.cluster.spec_brokers import count_spec_brokers
@@ -45,6 +46,7 @@ def list_spec_conflicts(spec: MessagingClusterSpec) -> list[str]:
         *(sentence for listener in spec.listeners for sentence in _listener_conflicts(listener, brokers)),
         *_shared_hosts(spec.listeners),
         *_supervisor_port_conflicts(spec),
+        *_strimzi_label_conflicts(spec),
         *list_low_replication(spec.config, brokers),
     ]
 
@@ -110,6 +112,15 @@ def _supervisor_port_conflicts(spec: MessagingClusterSpec) -> Iterator[str]:
                     "reserves for checking the brokers' disks. All containers of a pod share its ports: choose "
                     "another port"
                 )
+
+
+def _strimzi_label_conflicts(spec: MessagingClusterSpec) -> Iterator[str]:
+    for pool in spec.node_pools or ():
+        if POD_SELECTOR_LABEL in (pool.template or spec.template).labels:
+            yield (
+                f"the pods of node pool {pool.name} have the label {POD_SELECTOR_LABEL}, so Strimzi's Services could "
+                "send their clients to this cluster. Remove Strimzi's labels from the template"
+            )
 
 
 def _listener_conflicts(listener: Listener, brokers: int) -> Iterator[str]:

@@ -56,6 +56,7 @@ _THROUGH_GATEWAY: Final = "clients that connect through the Gateway"
 _SPEC: Final = "the object, until its spec is corrected"
 _NEW_SCHEMA: Final = "the new version of the schema; the topic itself is still managed"
 _UNDER_WAY: Final = "the latest change, until it is complete"
+_BOOTSTRAP_CLIENTS: Final = "the clients that use a name in spec.bootstrapServices"
 _REST: Final = "the rest of the replay; the records copied so far remain in the target, without duplicates"
 _ERASURE: Final = "the erasure: the topic may still contain the key"
 _ARCHIVING: Final = "archiving, and replays and restores from this archive"
@@ -263,6 +264,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.ZONES_UNKNOWN: Advice(
         Severity.NOTE, "nothing, but Sluice can't warn you if the failure of one zone could stop the cluster"
     ),
+    Reason.CONFIRMATION_REQUIRED: Advice(Severity.WARNING, _BOOTSTRAP_CLIENTS),
     Reason.LOG_LEVELS_PENDING: Advice(Severity.NOTE, "nothing, but some nodes may still use their previous log levels"),
     Reason.LOG_LEVELS_IGNORED: Advice(Severity.WARNING, "nothing, but some nodes don't use the log levels in the spec"),
     Reason.OPEN_LISTENERS_PENDING: Advice(Severity.WARNING, "the clients of a new listener without authentication"),
@@ -369,6 +371,9 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
     for of_nodes in filter(None, map(conditions.get, ("LogLevelsApplied", "OpenListenersSupported"))):
         if of_nodes["status"] != "True":
             yield from _diagnose_condition(key, of_nodes, now)
+    if (named := conditions.get("BootstrapServicesReady")) is not None and named["status"] == "False":
+        for finding in _diagnose_condition(key, named, now):
+            yield replace(finding, blocks=_BOOTSTRAP_CLIENTS)
     if key.kind == "MessagingCluster" and ready["status"] == "True":
         yield from _diagnose_postponed(body, key, ready)
         yield from _diagnose_standby(body, key)

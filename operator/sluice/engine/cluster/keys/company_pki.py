@@ -18,6 +18,7 @@ from sluice.api.certificates import Subject
 from sluice.api.company_pki import CertificateSource, IssuerReference, ListenerCertificate
 from sluice.api.duration import milliseconds
 from sluice.api.keys import ClusterKeys
+from sluice.api.listener import ListenerType
 from sluice.api.objects import Cluster
 from sluice.engine.cluster.advertised_hosts import host_of, hosts_in_use, listeners_in_use
 from sluice.engine.cluster.keys import client_trust
@@ -44,6 +45,7 @@ from sluice.manifests import cert_manager, labels, names
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.certificate_checks import CertificateChain, CertificateDefect, is_address
+from sluice.plan.certificates import service_name_forms
 from sluice.plan.cluster import company_pki
 from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.company_pki import (
@@ -169,7 +171,12 @@ class CertificateSources:
     async def _chain(self, source: CertificateSource, secret: Body) -> CertificateChain | CertificateDefect:
         files = _texts(secret)
         key, own = ("ca.key", "ca.crt") if "ca.key" in files and "tls.key" not in files else ("tls.key", "tls.crt")
-        if missing := [name for name in (own, key) if not files.get(name, "").strip()]:
+        # Strimzi keeps a CA's key and its certificate in two Secrets.
+        is_split = key == "ca.key" and own not in files and source.ca_secret_ref is not None
+        required = (key,) if is_split else (own, key)
+        if missing := [name for name in required if not files.get(name, "").strip()]:
+            if missing == ["ca.crt"]:
+                return CertificateDefect("there is no ca.crt. Add it or, if it is in another Secret, set caSecretRef")
             return CertificateDefect(
                 f"there is no {' and no '.join(missing)}. Create the Secret with kubectl create secret tls"
             )
@@ -452,6 +459,15 @@ class ListenerCertificates:
         bootstrap = frozenset([host_of(servers)] if servers and not every else [])
         return ListenerHosts(bootstrap, own, frozenset([*asked.additional_names, *filter(None, former)]))
 
+    def _list_further_bootstrap_names(self, listener: str) -> list[str]:
+        """The names of ``spec.bootstrapServices`` that lead to a listener. A certificate without them is still used."""
+        spec = self._cluster.spec
+        if not any(item.name == listener and item.type is ListenerType.CLUSTER_IP for item in spec.listeners):
+            return []
+        domain = self._context.settings.cluster_domain
+        forms = (service_name_forms(entry.name, self._cluster.namespace, domain) for entry in spec.bootstrap_services)
+        return sorted(set().union(*forms))
+
     async def _check_certificate(self, listener: str, asked: ListenerCertificate, where: Addresses) -> _CheckedListener:
         hosts = self._hosts(listener, asked, where)
         current = self._read_stored_chains([listener]).get(listener)
@@ -459,8 +475,9 @@ class ListenerCertificates:
         if not hosts.brokers or (where.incomplete and checked.current is None):
             return checked  # the names aren't known yet, which is reported as a missing address
         needed = hosts.all
+        requested = list(dict.fromkeys([*needed, *self._list_further_bootstrap_names(listener)]))
         fields = cert_manager.listener_certificate_fields(
-            [name for name in needed if not is_address(name)], list(filter(is_address, needed)), asked.duration
+            [name for name in requested if not is_address(name)], list(filter(is_address, requested)), asked.duration
         )
         offer = await CertificateSources(self._objects, self._now).read(asked, self._source(listener, asked), fields)
         choice = company_pki.choose_certificate(offer.chain, checked.current, needed, self._now)
