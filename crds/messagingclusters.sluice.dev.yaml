@@ -1688,7 +1688,8 @@ spec:
                               in days: 183d for six months'
                         caSecretRef:
                           description: Additional CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a
-                            root CA. You don't have to add public root CAs.
+                            root CA. You don't have to add public root CAs. If the Secret in `secretName` contains only `ca.key`,
+                            as Strimzi's does, this is the CA's own certificate.
                           properties:
                             name:
                               description: Name of the Secret.
@@ -1794,7 +1795,8 @@ spec:
                 x-kubernetes-list-type: map
               bootstrapServices:
                 description: Further Services through which clients find the brokers, such as `my-cluster-kafka-bootstrap`.
-                  Each has the ports of all `ClusterIP` listeners, and the brokers' certificates include its name.
+                  Each has the ports of all `ClusterIP` listeners, and the brokers' certificates include its name. The `BootstrapServicesReady`
+                  condition reports whether the Services exist.
                 items:
                   description: A further Service through which clients inside Kubernetes find the brokers.
                   properties:
@@ -1806,6 +1808,14 @@ spec:
                       - rule: self.matches('^[a-z]([a-z0-9-]*[a-z0-9])?$')
                         message: 'the name of a Service must start with a letter, and contain only lower-case letters, digits
                           and -: remove the namespace and the port'
+                    clientsStoppedFor:
+                      maxLength: 100
+                      minLength: 1
+                      type: string
+                      description: Set this to the cluster's `status.clusterId` to confirm that all clients that have used
+                        the name for another Kafka cluster are stopped. Sluice creates the Service only then, because a running
+                        consumer would skip or repeat records. You can't set it while the cluster is a standby or is being
+                        restored.
                   required:
                   - name
                   type: object
@@ -3474,7 +3484,8 @@ spec:
                             in days: 183d for six months'
                       caSecretRef:
                         description: Additional CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
-                          CA. You don't have to add public root CAs.
+                          CA. You don't have to add public root CAs. If the Secret in `secretName` contains only `ca.key`,
+                          as Strimzi's does, this is the CA's own certificate.
                         properties:
                           name:
                             description: Name of the Secret.
@@ -3553,7 +3564,8 @@ spec:
                             in days: 183d for six months'
                       caSecretRef:
                         description: Additional CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
-                          CA. You don't have to add public root CAs.
+                          CA. You don't have to add public root CAs. If the Secret in `secretName` contains only `ca.key`,
+                          as Strimzi's does, this is the CA's own certificate.
                         properties:
                           name:
                             description: Name of the Secret.

@@ -382,7 +382,8 @@ spec:
                     /etc/kafka-user
               strimziKeys:
                 description: 'Whether the Secret also has the keys that Strimzi writes: `sasl.jaas.config` for a password,
-                  or `user.p12` and `user.password` for a certificate.'
+                  or `user.p12` and `user.password` for a certificate. If the cluster has `keys.clientsCa`, a User that is
+                  created with this field also accepts existing certificates from that CA for its plain name.'
                 type: boolean
               restartOnRotation:
                 items:
