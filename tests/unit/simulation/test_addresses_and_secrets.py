@@ -2,6 +2,7 @@
 
 import copy
 import json
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from functools import cache
 
@@ -14,11 +15,11 @@ from sluice.api.objects import Key
 from sluice.kube.pki import key_pem_of
 from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.plan.doctor.object_advice import diagnose_object
-from tests.simulation.history import story
 from tests.simulation.kubernetes.values import matches_labels
 from tests.simulation.simulation import Simulation
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from tests.simulation.subjects.endpoints.certificates import DAY, find_fault, issue
+from tests.simulation.subjects.endpoints.cluster import PublishedCluster
 from tests.simulation.subjects.endpoints.company import put_secret
 from tests.simulation.subjects.standby import STANDBY
 from tests.support.company_pki import Issued
@@ -46,6 +47,14 @@ OLD_CAS = {
     field: {"secretName": f"my-cluster-{role}", "caSecretRef": {"name": f"my-cluster-{role}-cert", "key": "ca.crt"}}
     for field, role in (("ca", "cluster-ca"), ("clientsCa", "clients-ca"))
 }
+
+
+@contextmanager
+def one_broker_story():
+    """The routes and the broker of the endpoints theme, for a cluster that the test applies itself."""
+    with Simulation((PublishedCluster,), 1) as simulation:
+        yield simulation
+        simulation.finish()
 
 
 def put_strimzi_object(simulation, kind, name, cluster="my-cluster", **fields):
@@ -131,7 +140,7 @@ def reach_listener(simulation, port):
 
 
 def test_the_name_changes_hands_only_when_the_clients_are_stopped_and_strimzi_has_let_go():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         old = copy_objects(simulation, [put_strimzi_service(simulation)])
         create_cluster(simulation)
         pods = list_pod_ids(simulation)
@@ -167,7 +176,7 @@ def test_the_name_changes_hands_only_when_the_clients_are_stopped_and_strimzi_ha
 
 
 def test_a_name_that_becomes_free_is_not_taken_with_no_confirmation_or_that_of_another_cluster():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         put_strimzi_service(simulation)
         create_cluster(simulation)
         simulation.delete(SERVICE)
@@ -180,7 +189,7 @@ def test_a_name_that_becomes_free_is_not_taken_with_no_confirmation_or_that_of_a
 
 
 def test_a_service_that_an_earlier_cluster_of_the_same_name_has_left_is_gone_before_a_broker_starts():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         marks = {"app.kubernetes.io/name": "kafka", "app.kubernetes.io/managed-by": "sluice"}
         marks |= {"sluice.dev/cluster": "demo", "sluice.dev/part": "bootstrap"}
         metadata = {"namespace": "kafka", "name": NAME, "labels": marks, "annotations": {"sluice.dev/cluster-id": "x"}}
@@ -195,7 +204,7 @@ def test_a_service_that_an_earlier_cluster_of_the_same_name_has_left_is_gone_bef
 
 @pytest.mark.parametrize("keys", [{}, None], ids=["reloaded", "restarted"])
 def test_a_name_that_is_listed_and_confirmed_together_waits_for_the_certificates(keys):
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         create_cluster(simulation, keys=keys, bootstrapServices=None)
         pods = list_pod_ids(simulation)
         trusted = read_secret(simulation, "demo-ca-cert")["ca.crt"]
@@ -214,7 +223,7 @@ def test_a_name_that_is_listed_and_confirmed_together_waits_for_the_certificates
 
 
 def test_a_service_that_strimzi_takes_back_is_neither_changed_nor_deleted():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         create_cluster(simulation)
         confirm(simulation)
         wait_until(simulation, lambda: simulation.get(SERVICE))
@@ -230,14 +239,14 @@ def test_a_service_that_strimzi_takes_back_is_neither_changed_nor_deleted():
 
 
 def test_the_name_of_a_listeners_own_service_is_reported():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         create_cluster(simulation, bootstrapServices=[{"name": "demo-tls-bootstrap"}])
         assert "for another purpose" in read_condition(simulation)["message"]
 
 
 @pytest.mark.parametrize(("covered", "status"), [((), "False"), (FORMS[2:], "True")])
 def test_a_company_certificate_without_the_name_is_used_and_reported(covered, status):
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         root = issue("Company", simulation.now - DAY, 900)
         hosts = ["demo-tls-bootstrap.kafka.svc", "demo-tls-0.kafka.svc", *covered]
         put_secret(simulation, "company", issue("kafka", simulation.now, 400, root, hosts=hosts).files())
@@ -250,7 +259,7 @@ def test_a_company_certificate_without_the_name_is_used_and_reported(covered, st
 
 
 def test_cert_manager_is_asked_for_the_name():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         certificate = {"issuerRef": {"name": "company"}}
         listeners = [{"name": "tls", "port": 9093, "certificate": certificate}]
         simulation.apply(*CLUSTER, SPEC | {"listeners": listeners})
@@ -287,7 +296,7 @@ def test_a_standby_has_the_name_in_its_certificates_and_takes_it_only_on_request
 
 
 def test_clients_keep_their_trusted_ca_certificate_and_password_and_nobody_else_gains_access():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         cluster_ca = put_strimzi_ca(simulation, "cluster-ca")
         clients_ca = put_strimzi_ca(simulation, "clients-ca")
         put_strimzi_object(simulation, "Secret", "billing", data=encode_secret_data({"password": "as before"}))
@@ -327,7 +336,7 @@ def test_clients_keep_their_trusted_ca_certificate_and_password_and_nobody_else_
 
 
 def test_a_ca_secret_without_a_certificate_is_reported_with_the_field_to_set():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         put_strimzi_ca(simulation, "cluster-ca")
         simulation.apply(*CLUSTER, SPEC | {"keys": {"ca": {"secretName": "my-cluster-cluster-ca"}}})
         simulation.wait(10)
@@ -336,7 +345,7 @@ def test_a_ca_secret_without_a_certificate_is_reported_with_the_field_to_set():
 
 @pytest.mark.parametrize("keys", [None, {}, "strimzi"])
 def test_a_cluster_with_strimzis_name_is_refused_and_its_deletion_touches_nothing(keys):
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         for role in ("cluster-ca", "clients-ca"):
             put_strimzi_ca(simulation, role, "demo")
         put_strimzi_object(simulation, "PersistentVolumeClaim", "data-demo-nodes-0", "demo", spec=_CLAIM)
@@ -378,7 +387,7 @@ def _copy_namespace(simulation):
     ],
 )
 def test_any_other_object_of_strimzi_with_a_needed_name_is_reported_and_outlasts_the_cluster(kind, name, fields):
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         key = put_strimzi_object(simulation, kind, name, **fields)
         simulation.wait(2)
         before = copy_objects(simulation, [key])
@@ -391,7 +400,7 @@ def test_any_other_object_of_strimzi_with_a_needed_name_is_reported_and_outlasts
 
 
 def test_neither_operator_selects_the_pods_of_the_other():
-    with story("endpoints", 1) as simulation:
+    with one_broker_story() as simulation:
         create_cluster(simulation)
         confirm(simulation)
         wait_until(simulation, lambda: simulation.get(SERVICE))

@@ -157,7 +157,7 @@ async def test_a_revoked_certificate_does_not_work_for_a_new_user_of_the_same_na
     await apply_user(world, "TLS", strimziKeys=True)
     await annotate_and_reconcile(world, "revoke")
     assert not lets_in(world, OLD_CERTIFICATE)
-    world.kubernetes.delete(*USER_KEY)
+    world.delete(USER_KEY)
     await world.settle(USER_KEY)
     world.billing.annotations = {}
     secret = await apply_user(world, "TLS", strimziKeys=True)
