@@ -1,7 +1,7 @@
 """Moving in from a Kafka cluster that Sluice doesn't run.
 
-The first test follows ``docs/guides/move-in.md``, with both clusters in one namespace and under one operator. Its old
-cluster has an authorizer, and Sluice's user there has only the ACLs that the manual lists.
+The first test follows ``docs/guides/move-in.md`` for a cluster without Strimzi, with both clusters in one namespace and
+under one operator. Its old cluster has an authorizer, and Sluice's user there has only the ACLs that the manual lists.
 """
 
 from __future__ import annotations
@@ -161,6 +161,7 @@ async def archive_old_cluster(old: KafkaCluster, new: Region) -> list[Key]:
         "tls: {}": "tls: {caSecretRef: {name: old-kafka-credentials, key: ca.crt}}",
     }
     bodies, shared = guides.manifests("move-in.md", replaced), (await new.world.body(new.archive))["spec"]
+    bodies[f"MessagingCluster/{OLD}"]["spec"] |= guides.find_spec("move-in.md", replaced, "old-kafka-credentials")
     bodies[f"Archive/{OLD}"]["spec"] |= {field: shared[field] for field in ("storage", "encryption")}
     return [key_of(await new.world.as_user.create(bodies[f"{kind}/{OLD}"])) for kind in ("Archive", "MessagingCluster")]
 
@@ -185,7 +186,7 @@ async def test_an_application_moves_with_its_records_offsets_and_password(old: K
     await write(old, range(100))
     await consume(old, 30)
 
-    # Steps 1 and 2. The operator sees both at once, so the standby has to wait for the archive.
+    # Steps 3 and 4. The operator sees both at once, so the standby has to wait for the archive.
     new = regions.standby = await regions.start_region(follows=True)
     world = new.world
     new.kill_operator()
@@ -195,12 +196,11 @@ async def test_an_application_moves_with_its_records_offsets_and_password(old: K
     await regions.wait_for_state("Following")
     await regions.allow_standby(world, Key("Archive", world.namespace, OLD))
 
-    # Step 3
     imported = await import_objects(new)
     await wait_for_reason(regions, imported, "Standby")
     await regions.wait(lambda: world.secret(f"{APP}-kafka"), "the User has its Secret")
 
-    # Step 4
+    # Step 5
     await regions.wait_for_standby(lambda status: not status.get("switchoverBlockers"), "nothing blocks a switchover")
     assert "--clients-stopped" not in await new.run_command("standby", "show", CLUSTER)
     await write(old, range(100, 200))
@@ -218,7 +218,7 @@ async def test_an_application_moves_with_its_records_offsets_and_password(old: K
     config = (await world.admin.describe_topic_configs({TOPIC: None}))[TOPIC]
     assert [(key, setting.value) for key, setting in config.items() if setting.overridden] == [RETENTION]
 
-    # Step 5
+    # Step 7
     await regions.wait_for_standby(lambda status: status.get("hasRestorePoint"), "the new cluster is archived")
     await wait_for_reason(regions, retired, "Demoted")
     await regions.wait_for_standby(lambda status: "strandedOffsets" in status["previousPrimary"], "offsets are counted")
