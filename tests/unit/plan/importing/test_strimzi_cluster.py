@@ -427,6 +427,13 @@ def test_a_name_that_collides_with_strimzis_objects_is_refused(name: str) -> Non
     ("documents", "said"),
     [
         ([build_pool()], "contains no Kafka object"),
+        (
+            [
+                build_kafka(template={"pod": {"affinity": build_affinity({"matchExpressions": [{"values": 7}]})}}),
+                build_pool(),
+            ],
+            "values isn't a list",
+        ),
         ([build_kafka()], "Add the cluster's KafkaNodePools"),
         ([build_kafka(), build_kafka(version="4.0.0"), build_pool()], "kubectl kustomize"),
         ([build_kafka(), build_pool(replicas="many")], "KafkaNodePool mixed: spec.replicas is many"),

@@ -84,7 +84,7 @@ def _translate_selectors(part: Any, translation: LabelTranslation) -> Any:
     copy = {name: _translate_selectors(value, translation) for name, value in part.items()}
     if selector := get_part(part, "labelSelector"):
         copy["labelSelector"] = _translate_selector(StrimziFields(selector, "labelSelector"), translation)
-    if any(is_strimzi_mark(str(key)) for key in part.get("matchLabelKeys") or ()):
+    if any(is_strimzi_mark(str(key)) for key in StrimziFields(part, "template.pod").take_list("matchLabelKeys")):
         raise _UntranslatableError
     return copy
 
@@ -104,7 +104,8 @@ def _translate_selector(selector: StrimziFields, translation: LabelTranslation) 
 
 def _translate_requirement(requirement: Mapping[str, Any], translation: LabelTranslation) -> Mapping[str, Any]:
     key = str(requirement.get("key"))
-    found = [translation.labels.get((key, str(value))) for value in requirement.get("values") or ()]
+    values = StrimziFields(requirement, "labelSelector.matchExpressions").take_list("values")
+    found = [translation.labels.get((key, str(value))) for value in values]
     known = [label for label in found if label is not None]
     if not known and not is_strimzi_mark(key):
         return requirement
