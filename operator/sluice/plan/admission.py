@@ -70,6 +70,7 @@ from sluice.plan.text import format_count
 from sluice.plan.topic import retention_classes
 from sluice.plan.topic.full_scan import find_retained_ids
 from sluice.plan.user.ineffective_acls import check_user_acls
+from sluice.plan.user.previous_certificates import warn_of_late_strimzi_keys
 from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name, explain_unusable_none
 from sluice.plan.window import admission as window_admission
 from sluice.versions import KAFKA_VERSIONS
@@ -183,6 +184,7 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
         warnings += [*check_removed_ids(body, old_body)[1], *warn_of_log_levels(body)]
     elif body["kind"] == "User":
         warnings += check_user_acls(body, old_body)[1]
+        warnings += warn_of_late_strimzi_keys(body, old_body, view.cluster)
     elif body["kind"] == "Archive":
         warnings += warn_of_lock_changes(body, old_body)
     old_body = _drop_if_moved(body, old_body)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sluice.api.objects import Cluster, User
+from sluice.api.objects import Body, Cluster, User
 from sluice.api.user import AuthenticationType
 
 
@@ -12,5 +12,26 @@ def accepts_previous_certificates(user: User, cluster: Cluster) -> bool:
     Any other User gets a login with a random suffix, so that a certificate that the same CA has issued for an earlier
     owner of the name gains nothing.
     """
-    has_provided_ca = cluster.spec.keys is not None and cluster.spec.keys.clients_ca is not None
-    return has_provided_ca and user.spec.strimzi_keys and user.spec.authentication is AuthenticationType.TLS
+    return _has_provided_ca(cluster) and user.spec.strimzi_keys and user.spec.authentication is AuthenticationType.TLS
+
+
+def _has_provided_ca(cluster: Cluster) -> bool:
+    return cluster.spec.keys is not None and cluster.spec.keys.clients_ca is not None
+
+
+def warn_of_late_strimzi_keys(body: Body, old_body: Body | None, cluster: Cluster | None) -> list[str]:
+    """The admission warning for ``strimziKeys`` on a User that already has a login with a suffix."""
+    if old_body is None or cluster is None or not _has_provided_ca(cluster):
+        return []
+    is_added = body["spec"].get("strimziKeys") and not old_body["spec"].get("strimziKeys")
+    if not is_added or body["spec"].get("authentication", AuthenticationType.TLS) != AuthenticationType.TLS:
+        return []
+    name = body["spec"].get("userName") or body["metadata"]["name"]
+    login = ((old_body.get("status") or {}).get("login") or {}).get("name")
+    if login in (None, name):
+        return []
+    return [
+        f"the Secret gets Strimzi's keys, but this doesn't make a previous certificate for CN={name} valid, because "
+        f"the User already has the login {login}. If clients use such a certificate, delete the User and create it "
+        "again with strimziKeys"
+    ]

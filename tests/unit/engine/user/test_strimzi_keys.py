@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, pkcs12
 
+from sluice.api.objects import parse
 from sluice.kube.pki import key_pem_of, make_authority
 from sluice.manifests.metadata import encode_secret_data
+from sluice.plan.admission import ClusterView, find_warnings
 from tests.unit.engine.user.users import (
     SCRAM,
     SECRET_KEY,
@@ -163,3 +165,14 @@ async def test_a_revoked_certificate_does_not_work_for_a_new_user_of_the_same_na
     secret = await apply_user(world, "TLS", strimziKeys=True)
     assert lets_in(world, secret)
     assert not lets_in(world, OLD_CERTIFICATE)
+
+
+@pytest.mark.parametrize(("keys", "warns"), [(OLD_CA, True), ({}, False)])
+async def test_setting_the_field_too_late_for_an_old_certificate_warns(world: World, keys: Any, warns: bool) -> None:
+    put_own_cluster(world, keys=keys)
+    await apply_user(world, "TLS")
+    before = world.get(USER_KEY)
+    after = {**before, "spec": {**before["spec"], "strimziKeys": True}}
+    view = ClusterView(parse(world.get(CLUSTER)))
+    assert any("CN=billing" in warning for warning in find_warnings(after, before, view)) == warns
+    assert not any("CN=billing" in warning for warning in find_warnings(after, after, view))
