@@ -1,0 +1,86 @@
+"""Stories of an open listener and its User, from their creation to the removal of both."""
+
+from contextlib import contextmanager
+
+from sluice.api.objects import Key
+from tests.simulation.simulation import Simulation
+from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from tests.simulation.subjects.own_cluster import OwnCluster
+
+ONE_NODE = 2
+LEGACY = Key("User", CLUSTER.namespace, "legacy")
+TLS = {"name": "tls", "port": 9093}
+PLAIN = {"name": "plain", "port": 9092, "tls": False, "authentication": "None", "user": "legacy"}
+
+
+@contextmanager
+def cluster_with_open_listener():
+    simulation = Simulation((OwnCluster,), ONE_NODE)
+    simulation.cluster.spec |= {"keys": {}, "listeners": [TLS, PLAIN]}
+    with simulation:
+        wait_until(simulation, lambda: "unusedSince" in read_listener(simulation))
+        yield simulation
+
+
+def wait_until(simulation, condition):
+    for _ in range(60):
+        if condition():
+            return
+        simulation.wait(5)
+    raise AssertionError(simulation.notices)
+
+
+def read_listener(simulation):
+    return next(iter(simulation.get_status(CLUSTER).get("openListeners", ())), {})
+
+
+def create_legacy(simulation):
+    acls = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
+    assert simulation.apply(*LEGACY, {"clusterRef": CLUSTER_REF, "authentication": "None", "acls": acls})
+    wait_until(simulation, lambda: simulation.is_ready(LEGACY))
+
+
+def run(simulation, *command):
+    """The words of a command's output, however they are wrapped."""
+    result = simulation.command(*command, "-n", CLUSTER.namespace)
+    return " ".join(f"{result.stdout} {result.stderr}".split())
+
+
+def test_a_listener_opens_with_its_user_shows_its_client_and_closes_when_it_is_removed():
+    with cluster_with_open_listener() as simulation:
+        client = simulation.cluster.nodes.connect_anonymously("plain", "10.0.0.7")
+        assert not client.may("Read", "Topic", "orders")
+        assert (
+            "Listener plain allows nothing: User legacy doesn't exist" in simulation.get_condition(CLUSTER)["message"]
+        )
+        assert "plain allows nothing: User legacy doesn't exist" in run(simulation, "status")
+
+        create_legacy(simulation)
+        assert client.may("Read", "Topic", "orders")
+        simulation.wait(120)
+        shown = run(simulation, "status")
+        assert "Open listener: plain (User legacy): in use by 10.0.0.7" in shown
+        assert "allows nothing" not in shown
+        assert "in use by 10.0.0.7" in run(simulation, "doctor", CLUSTER.name)
+        assert "can reach listener plain" in run(simulation, "revoke", "user", "legacy", "--reason", "a leak")
+
+        version = simulation.get(CLUSTER)["metadata"]["resourceVersion"]
+        simulation.wait(900)
+        assert simulation.get(CLUSTER)["metadata"]["resourceVersion"] == version
+
+        simulation.edit(CLUSTER, {"listeners": [TLS]})
+        simulation.wait(2)
+        assert simulation.kafka.find_listener_user("plain") is None
+        wait_until(simulation, lambda: not read_listener(simulation))
+        wait_until(simulation, lambda: simulation.is_ready(CLUSTER))
+        assert "no listener of" in simulation.get_condition(LEGACY)["message"]
+
+
+def test_a_user_whose_finalizer_is_removed_closes_its_listener_within_seconds():
+    with cluster_with_open_listener() as simulation:
+        create_legacy(simulation)
+        client = simulation.cluster.nodes.connect_anonymously("plain", "10.0.0.7")
+        simulation.kubernetes.delete(*LEGACY, force=True)
+        simulation.wait(3)
+        assert not client.may("Read", "Topic", "orders")
+        assert "doesn't exist" in read_listener(simulation)["closed"]
