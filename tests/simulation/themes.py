@@ -19,6 +19,7 @@ from tests.simulation.subjects.lag import Lag
 from tests.simulation.subjects.letters import LETTERS
 from tests.simulation.subjects.lifetimes import LIFETIMES
 from tests.simulation.subjects.looking import LOOKING
+from tests.simulation.subjects.open_listeners import MOVING, OPEN
 from tests.simulation.subjects.operations import OPERATIONS
 from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.pace import PACE
@@ -78,6 +79,8 @@ THEMES = {
     "users": (ExternalCluster, ServiceFaults, GitOps, Users, OwnPasswords),
     "keys": (OwnCluster, Faults, GitOps, Users, OwnPasswords, Authorities),
     "endpoints": ENDPOINTS,
+    "open": OPEN,
+    "moving": MOVING,
     "pods": (ExternalCluster, Faults, ReplayWorkers, WorkerPods, Copies),
     "tokens": (ExternalCluster, Faults, ReplayWorkers, Tokens, Copies),
     "archives": (*ARCHIVING, archives.ArchiveLateness, archives.WriterClocks),
@@ -106,6 +109,8 @@ LENGTHS = {
     "policies": 4,
     "recoveries": 5,
     "endpoints": 2,
+    "open": 20,
+    "moving": 4,
     "starts": 20,
     "copying": 4,
     "letters": 3,

@@ -24,16 +24,16 @@ class BrokerListener:
     """One listener of the running broker. ``files`` are the loaded keystores and truststores."""
 
     def __init__(self, name, properties, files):
-        self._name, self._properties, self._files = name, properties, files
+        self.name, self._properties, self._files = name, properties, files
         self.advertised = self._find_entry("advertised.listeners", "://")
         self.protocol = self._find_entry("listener.security.protocol.map", ":")
         self.keystore, self.truststore = (self._read_file(f"ssl.{one}.location") for one in ("keystore", "truststore"))
 
     def get_setting(self, key):
-        return self._properties.get(f"listener.name.{self._name.lower()}.{key}", "")
+        return self._properties.get(f"listener.name.{self.name.lower()}.{key}", "")
 
     def _find_entry(self, key, separator):
-        return dict(entry.split(separator, 1) for entry in self._properties[key].split(","))[self._name]
+        return dict(entry.split(separator, 1) for entry in self._properties[key].split(","))[self.name]
 
     def _read_file(self, key):
         return self._files.get(self.get_setting(key).rpartition("/")[2])

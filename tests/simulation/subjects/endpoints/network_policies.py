@@ -42,7 +42,7 @@ def _select(key, operator, *values):
     return {"matchExpressions": [{"key": key, "operator": operator} | ({"values": list(values)} if values else {})]}
 
 
-_PEERS = (
+PEERS = (
     ({"podSelector": {"matchLabels": {"app": "console"}}}, {"console"}),
     (
         {"namespaceSelector": {"matchLabels": {"team": "sales"}}, "podSelector": _select("app", "In", "checkout")},
@@ -54,36 +54,53 @@ _PEERS = (
     ({"namespaceSelector": _select("team", "Exists"), "podSelector": {}}, {"checkout", "storefront"}),
 )
 """Each peer, and the visitors that it means. Sluice's own pods are admitted anyway."""
+OWN_PODS = {"worker", "writer", "operator", "node"}
 
 
 def draw_network_policy(chance):
     """The value of ``networkPolicy``, and the names of the visitors that may reach the listeners."""
-    peers = chance.sample(_PEERS, chance.choice((0, 2, 3, 3)))
+    peers = chance.sample(PEERS, chance.choice((0, 2, 3, 3)))
     fields = {"clientPeers": [peer for peer, _ in peers]} if peers else {}
     if chance.random() < 0.15:
         return {"enabled": False}, set(_VISITORS)
-    return fields, {"worker", "writer", "operator", "node"}.union(*(names for _, names in peers or [({}, _VISITORS)]))
+    return fields, OWN_PODS.union(*(names for _, names in peers or [({}, _VISITORS)]))
 
 
 def find_wrong_access(server, pod, ports, fields, clients):
     """A visitor that reaches a port of the pod though it shouldn't, or the other way round; None if there is none."""
-    visitors = _VISITORS | {"node": Visitor(CLUSTER.namespace, pod["metadata"]["labels"])}
-    policies = [one["spec"] for one in server.peek_all("NetworkPolicy", CLUSTER.namespace)]
-    policies = [spec for spec in policies if matches_labels(spec["podSelector"], pod["metadata"]["labels"])]
+    visitors = _list_visitors(pod)
     wanted = dict.fromkeys(ports, clients) | dict.fromkeys(_INTERNAL_PORTS, ("operator", "node"))
     for port in (*wanted, _METRICS_PORT):
-        rules = [
-            rule for spec in policies for rule in spec["ingress"] if port in (one["port"] for one in rule["ports"])
-        ]
-        for name, visitor in visitors.items():
-            is_admitted = not policies or any(_admits(rule, visitor) for rule in rules)
-            if is_admitted != (name in wanted.get(port, visitors) or fields.get("enabled") is False):
-                return f"{name} {'reaches' if is_admitted else 'is kept from'} port {port}"
+        admitted = list_admitted(server, pod, port)
+        for name in visitors:
+            if (name in admitted) != (name in wanted.get(port, visitors) or fields.get("enabled") is False):
+                return f"{name} {'reaches' if name in admitted else 'is kept from'} port {port}"
     return None
 
 
-def _admits(rule, visitor):
-    return not rule.get("from") or any(_is_peer(peer, visitor) for peer in rule["from"])
+def list_admitted(server, pod, port):
+    """The names of the visitors that the stored NetworkPolicies admit to a port of the pod."""
+    policies = [one["spec"] for one in server.peek_all("NetworkPolicy", CLUSTER.namespace)]
+    policies = [spec for spec in policies if matches_labels(spec["podSelector"], pod["metadata"]["labels"])]
+    if not policies:
+        return set(_list_visitors(pod))
+    rules = [rule for spec in policies for rule in spec["ingress"] if _has_port(rule, port)]
+    return set().union(*(list_meant(rule.get("from"), pod) for rule in rules))
+
+
+def list_meant(peers, pod):
+    """The names of the visitors that a list of peers means. An empty list means all."""
+    visitors = _list_visitors(pod).items()
+    return {name for name, visitor in visitors if not peers or any(_is_peer(peer, visitor) for peer in peers)}
+
+
+def _list_visitors(pod):
+    return _VISITORS | {"node": Visitor(CLUSTER.namespace, pod["metadata"]["labels"])}
+
+
+def _has_port(rule, port):
+    """A rule without ports applies to all."""
+    return not rule.get("ports") or any(one["port"] == port for one in rule["ports"])
 
 
 def _is_peer(peer, visitor):

@@ -147,10 +147,13 @@ class PlayedNodes:
             raise KafkaUnreachableError(f"{address} can't be reached: no answer")
         return {name: "INFO" for name in loggers if name == _OPEN_LOGGER and node in self.with_new_classes}
 
+    def list_serving_openly(self, listener):
+        """The ids of the running brokers on which this listener has no authentication."""
+        return sorted(node for node in self.loaded if listener in list_open_listeners(self.properties[node]))
+
     def connect_anonymously(self, listener, address="10.0.0.7", node=None):
         """An `AnonymousConnection` to this broker, or to the first that has the open listener; None if none has."""
-        serving = [one for one in self.loaded if listener in list_open_listeners(self.properties[one])]
-        chosen = [one for one in sorted(serving) if node in (None, one)]
+        chosen = [one for one in self.list_serving_openly(listener) if node in (None, one)]
         return self._kafka.connect_anonymously(listener, address, chosen[0]) if chosen else None
 
     def find_keystore(self, node):

@@ -11,7 +11,7 @@ from sluice.api.objects import Key
 
 @lru_cache(maxsize=1024)
 def _decode_value(text):
-    return base64.b64decode(text).decode()
+    return base64.b64decode(text).decode(errors="surrogateescape")  # a keystore is no text
 
 
 def read_secret(body):
