@@ -63,7 +63,11 @@ class ForeignObjects:
     def list_changed(self):
         """The objects that the operator has changed or deleted. A write enters the journal after its watchers ran."""
         following = [(key, self._server.journal[index : index + 1]) for key, index in self._changes]
-        return [key for key, entries in following if any(one.user == OPERATOR and one.key == key for one in entries)]
+        return [key for key, entries in following if any(_is_change_by_operator(one, key) for one in entries)]
+
+
+def _is_change_by_operator(entry, key):
+    return entry.user == OPERATOR and entry.key == key and entry.changed
 
 
 def _read_key(body):
