@@ -102,6 +102,6 @@ def _can_be_allowed(operation, resource, name, api):
         if operation == "Describe":
             return api in _DESCRIBING_APIS
         return operation in ("IdempotentWrite", "DescribeConfigs")
-    if resource == "Topic" and name in _STATE_TOPICS:
+    if resource == "Topic" and name.replace(".", "_") in _STATE_TOPICS:  # such names collide in Kafka
         return False
     return resource in ("Topic", "Group", "TransactionalId") and not name.startswith(_OWN_PREFIX)
