@@ -41,7 +41,7 @@ class BootstrapAddresses(Subject):
         if simulation.cluster.chance.random() < 0.5:
             put_foreign_service(simulation, OLD_NAME, "Strimzi")
         simulation.kubernetes.watch(self._note_service, {"Service"})
-        simulation.kubernetes.watch(lambda *_: self._note_confirmations(), {CLUSTER.kind})
+        simulation.kubernetes.watch(self._note_cluster, {CLUSTER.kind})
 
     def begin(self):
         if self.simulation.cluster.chance.random() < 0.6:
@@ -89,6 +89,10 @@ class BootstrapAddresses(Subject):
         simulation = self.simulation
         entries = simulation.cluster.stored.get("bootstrapServices", ())
         return {one["name"]: one.get("clientsStoppedFor") == simulation.kafka.cluster_id for one in entries}
+
+    def _note_cluster(self, _, body):
+        if body["metadata"]["name"] == CLUSTER.name:
+            self._note_confirmations()
 
     def _note_confirmations(self):
         now = self.simulation.now

@@ -46,6 +46,12 @@ def uses_tls(listener):
     return listener.get("tls", True)
 
 
+def is_unprotected(settings):
+    """Whether Sluice connects without TLS or a certificate, other than to try out a User's password."""
+    is_as_user = settings.username and not settings.username.startswith("sluice-")
+    return not is_as_user and not (settings.tls and settings.cert_pem)
+
+
 def _write_peers(indexes):
     return [PEERS[index][0] for index in indexes] or None
 
@@ -99,12 +105,12 @@ class OpenCluster(OwnCluster):
         chance: the seed's choices for the beginning of the history.
     """
 
+    nodes_class = _Nodes
     keep_pod_from_starting = None
 
     def __init__(self, simulation):
         super().__init__(simulation)
         self.chance = random.Random(f"open listeners {simulation.seed}")  # noqa: S311 - it has to be repeatable
-        self.nodes = _Nodes(simulation.kubernetes, simulation.kafka, CLUSTER.namespace, CLUSTER.name)
         self._breaches, self._has_met_refusals = [], False
 
     def prepare(self):
@@ -279,9 +285,7 @@ class OpenCluster(OwnCluster):
         self._check_peers()
 
     def _check_own_connection(self, settings, where):
-        if settings.username and not settings.username.startswith("sluice-"):
-            return  # the operator tries out a User's password, on that User's listener
-        if not (settings.tls and settings.cert_pem):
+        if is_unprotected(settings):
             self.note_breach("Sluice's own connections use TLS with certificates", where)
 
     def _check_authentication(self, node, properties):

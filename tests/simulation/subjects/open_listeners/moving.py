@@ -7,6 +7,7 @@ from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from tests.simulation.subjects.endpoints.cluster import DEATHS
 from tests.simulation.subjects.open_listeners.access import to_user_key
+from tests.simulation.subjects.open_listeners.cluster import is_unprotected
 from tests.simulation.subjects.open_listeners.strimzi import (
     OLD_NAME,
     OWNERS,
@@ -60,7 +61,8 @@ class MovingIn(Subject):
         simulation, sites = self.simulation, self.simulation.sites
         chance = random.Random(f"moving {simulation.seed}")  # noqa: S311 - it has to be repeatable
         self._way, self._death = chance.choice(_WAYS), chance.choice(DEATHS)
-        self._backup, self._is_confirmed = None, False
+        self._backup = None
+        self._is_confirmed = self._has_lost_status = False
         sites.primary.kafka.produce(LEDGER, 0, *_RECORDS)
         sites.await_ready(sites.primary, ARCHIVE)
         simulation.wait(20)  # for a restore point with the records
@@ -96,7 +98,7 @@ class MovingIn(Subject):
     def confirm_early(self, has_webhook):
         """Without the webhook, the confirmation is stored."""
         kubernetes, webhooks = self._region.kubernetes, self._region.kubernetes.webhooks
-        is_refusable = has_webhook and webhooks is not None and not self._is_confirmed
+        is_refusable = has_webhook and webhooks is not None and not (self._is_confirmed or self._has_lost_status)
         kubernetes.webhooks = webhooks if has_webhook else None
         is_accepted = self._confirm()
         if self._region.operator.alive:
@@ -125,6 +127,7 @@ class MovingIn(Subject):
     @action(1.5, when=_is_closed)
     def lose_status(self):
         """A tool writes the MessagingCluster back without its status."""
+        self._has_lost_status = True
         self._region.operator.kill()
         self._region.kubernetes.merge(*CLUSTER, {"status": None})
         self.simulation.wait(10)
@@ -194,7 +197,7 @@ class MovingIn(Subject):
             self.simulation.sites.note_breach("a cluster that hasn't opened serves no anonymous client", change.after)
 
     def _check_own_connection(self, settings, where):
-        if not (settings.tls and settings.cert_pem):
+        if is_unprotected(settings):
             self.simulation.sites.note_breach("Sluice's own connections use TLS with certificates", where)
 
     def check(self):

@@ -79,6 +79,7 @@ class OwnCluster(Subject):
     """It has the name and the ``spec`` of `ExternalCluster`, so other subjects run on either."""
 
     name = "cluster"
+    nodes_class = PlayedNodes
 
     def __init__(self, simulation):
         super().__init__(simulation)
@@ -95,7 +96,7 @@ class OwnCluster(Subject):
             ],
             "allowedNamespaces": list(NAMESPACES),
         }
-        self.nodes = PlayedNodes(simulation.kubernetes, simulation.kafka, CLUSTER.namespace, CLUSTER.name)
+        self.nodes = self.nodes_class(simulation.kubernetes, simulation.kafka, CLUSTER.namespace, CLUSTER.name)
         self._is_due = False
 
     def prepare(self):
