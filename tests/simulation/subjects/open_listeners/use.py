@@ -80,7 +80,7 @@ class ListenerUse(Subject):
     def _list_reported_unused(self, output):
         """Each claim is about the listener that the output has mentioned last."""
         for text in output.split(_UNUSED)[:-1]:
-            yield max(PORTS, key=lambda name: text.rfind(f"listener {name}"))
+            yield max(PORTS, key=lambda name: text.replace(":", "").rfind(f"listener {name}"))
 
     def _list_connections(self, listener, since):
         for connection, opened in self.connections.items():
