@@ -87,7 +87,8 @@ _REQUESTS: Final[Mapping[str, Callable[[KafkaAdmin, str], Awaitable[object]]]] =
     "ListPartitionReassignments": lambda admin, _: admin.list_reassignments(),
     "DescribeQuorum": lambda admin, _: admin.describe_quorum(),
     "DescribeAcls": lambda admin, _: admin.describe_acls(),
-    "DescribeUserScramCredentials": lambda admin, _: admin.all_passwords(),
+    # By name, because Kafka never responds to a request for all users that it denies.
+    "DescribeUserScramCredentials": lambda admin, _: admin.describe_passwords(["guest"]),
     "CreateAcls": lambda admin, _: admin.create_acls([_ACL]),
     "DeleteAcls": lambda admin, _: admin.delete_acls([_ACL]),
     "AlterUserScramCredentials": lambda admin, _: admin.upsert_scram("guest", "a password"),

@@ -116,6 +116,7 @@ async def test_an_open_listener_comes_and_goes_without_a_lost_record_on_the_othe
         bank = Traffic(await cluster.client("bank", "SCRAM"), "bills-bank", rate=20)
 
         with shop, bank:
+            await wait_for_more_records(shop, bank)
             await cluster.set_listeners(*SECURED, OPEN)
             assert await world.condition(world.cluster, "OpenListenersSupported") == ("True", "Ready")
             anonymous = cluster.servers("PLAIN")
@@ -128,13 +129,17 @@ async def test_an_open_listener_comes_and_goes_without_a_lost_record_on_the_othe
             admin = await world.clusters.admin_of(world.cluster)
             assert await admin.describe_acls("OpenListener:legacy") == set()
             assert not any(is_listening(kafka.nodes[broker].ports["PLAIN"]) for broker in (100, 101))
-            before = [len(shop.acknowledged), len(bank.acknowledged)]
-            await eventually(lambda: len(shop.acknowledged) > before[0] and len(bank.acknowledged) > before[1])
+            await wait_for_more_records(shop, bank)
 
         for traffic in (shop, bank):
             assert traffic.failed == []
             assert lost_or_disordered(traffic.acknowledged, read_topic(traffic.config, traffic.topic)) == []
         await world.clusters.close()
+
+
+async def wait_for_more_records(*clients: Traffic) -> None:
+    before = {client.topic: len(client.acknowledged) for client in clients}
+    await eventually(lambda: all(len(one.acknowledged) > before[one.topic] for one in clients), "acknowledged records")
 
 
 def is_listening(port: int) -> bool:
