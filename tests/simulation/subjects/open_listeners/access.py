@@ -179,6 +179,7 @@ class AnonymousAccess(Subject):
 
     def _check_opening(self, listener, name):
         simulation, cluster = self.simulation, self.simulation.cluster
+        self._note_grants()
         recent = [grant for grant, until in self._granted_until.items() if until > simulation.now - _RACE_SECONDS]
         grants = [grant for grant in recent if (grant.listener, grant.user_name) == (listener, name)]
         probes = self._probe(listener)
