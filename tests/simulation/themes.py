@@ -109,7 +109,7 @@ LENGTHS = {
     "policies": 4,
     "recoveries": 5,
     "endpoints": 2,
-    "open": 20,
+    "open": 30,
     "moving": 4,
     "starts": 20,
     "copying": 4,

@@ -9,19 +9,29 @@ The checks compare Kafka and the Services with the specs that Kubernetes stores,
 ``addresses.py``   further bootstrap Services
 ``strimzi.py``     Strimzi's objects, which never change, and the certificates that its CAs have issued
 ``secrets.py``     a User with credentials, whose Secret may have Strimzi's keys
+``faults.py``      the usual faults, with more kills of the operator
 ``moving.py``      a standby or a restore that has an open listener and a bootstrap name: the theme ``moving``
 =================  ============================================================================================
 """
 
-from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.open_listeners.access import AnonymousAccess
 from tests.simulation.subjects.open_listeners.addresses import BootstrapAddresses
 from tests.simulation.subjects.open_listeners.cluster import OpenCluster
+from tests.simulation.subjects.open_listeners.faults import FrequentKills
 from tests.simulation.subjects.open_listeners.moving import MovingIn, MovingSites
 from tests.simulation.subjects.open_listeners.secrets import StrimziKeys
 from tests.simulation.subjects.open_listeners.strimzi import StrimziObjects
 from tests.simulation.subjects.open_listeners.use import ListenerUse
 
-OPEN = (OpenCluster, Faults, GitOps, StrimziObjects, AnonymousAccess, ListenerUse, BootstrapAddresses, StrimziKeys)
+OPEN = (
+    OpenCluster,
+    FrequentKills,
+    GitOps,
+    StrimziObjects,
+    AnonymousAccess,
+    ListenerUse,
+    BootstrapAddresses,
+    StrimziKeys,
+)
 MOVING = (MovingSites, MovingIn)
