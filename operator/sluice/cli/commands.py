@@ -216,7 +216,8 @@ def import_(
         typer.Argument(
             metavar="[NAMESPACE/]CLUSTER",
             help="Name of the MessagingCluster that the generated objects refer to. With --from-strimzi, the "
-            "objects keep their own namespaces, unless -n specifies one for all of them.",
+            "objects keep their own namespaces, unless -n specifies one for all of them. With --with-cluster, -n "
+            "applies only to the objects in the Kafka's namespace.",
         ),
     ],
     to: Annotated[
@@ -254,8 +255,9 @@ def import_(
 ) -> None:
     """Generate manifests for the topics, users and groups of an existing Kafka cluster.
 
-    Applying the manifests changes nothing in Kafka. The command prints a report to standard error. The exit code
-    is 1 if the report lists anything as "not written", as "would stop a client", or to confirm or correct.
+    Without --from-strimzi, applying the manifests changes nothing in Kafka. The command prints a report to standard
+    error. The exit code is 1 if the report lists anything as "not written", as "would stop a client", or to confirm
+    or correct.
     """
     from sluice.cli.importing import run_import, run_strimzi, run_strimzi_with_cluster
 

@@ -13,7 +13,7 @@ from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Cluster, key_of
 from sluice.cli.inventory import request_inventory
 from sluice.cli.kubernetes import get_resource, with_kubernetes
-from sluice.cli.manifest_files import read_manifests
+from sluice.cli.manifest_files import list_overlooked_files, read_manifests
 from sluice.cli.printing import format_documents
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
@@ -66,6 +66,7 @@ def run_strimzi_with_cluster(
 ) -> int:
     """Convert a Strimzi cluster with its topics and users; return exit code 1 unless the result is complete."""
     files = read_manifests(source, REPOSITORY_KINDS, clues=FILE_CLUES)
+    files.notes += list_overlooked_files(source, REPOSITORY_KINDS)
     try:
         result = convert_repository(files.documents, cluster, namespace, strimzi_cluster, home)
     except UnconvertibleError as error:

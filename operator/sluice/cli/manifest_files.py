@@ -19,6 +19,9 @@ from sluice.cli.text_files import decode_text
 from sluice.plan.importing.strimzi_fields import RENDER_FIRST
 
 _SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
+_TEMPLATE_SUFFIXES: Final = frozenset(
+    {".cue", ".gotmpl", ".j2", ".jsonnet", ".libsonnet", ".tf", ".tftpl", ".tmpl", ".tpl"}
+)
 _TEMPLATE: Final = "it is a template"
 
 
@@ -110,9 +113,36 @@ def read_manifests(
     return found
 
 
+def list_overlooked_files(source: str, kinds: Collection[str]) -> Iterator[str]:
+    """Notes on the hidden files and the templates that define one of these kinds, and that `read_manifests` skips."""
+    definition = re.compile(rf"\bkind\W+({'|'.join(kinds)})\b".encode())
+    for parent, folders, names in os.walk(source) if source != "-" else ():
+        folders[:] = sorted(name for name in folders if name != ".git")
+        for file in (Path(parent, name) for name in sorted(names)):
+            if _SUFFIXES & set(map(str.lower, file.suffixes)):
+                if not any(part.startswith(".") for part in file.relative_to(source).parts):
+                    continue
+                cause = "it or its directory is hidden. If you need it, rename it or convert its directory"
+            elif file.suffix.lower() in _TEMPLATE_SUFFIXES:
+                cause = f"its name ends with {file.suffix}. If it is a template, convert its rendered output"
+            else:
+                continue
+            try:
+                if definition.search(file.read_bytes().replace(b"\0", b"")):
+                    yield f"{file} is skipped, because {cause}"
+            except OSError as error:
+                yield f"{file} can't be read: {error.strerror}"
+
+
 def _only_lists_files(kustomization: Path) -> bool:
-    with suppress(OSError, ValueError, yaml.YAMLError, TypeError):  # its note says that it isn't used
-        return set(yaml.safe_load(decode_text(kustomization.read_bytes())) or ()) <= {"apiVersion", "kind", "resources"}
+    """Whether a kustomization lists all manifests beside it, nothing outside its folder, and changes nothing."""
+    folder = kustomization.parent.resolve()
+    with suppress(OSError, ValueError, yaml.YAMLError, AttributeError, TypeError):  # its note says that it isn't used
+        fields = yaml.safe_load(decode_text(kustomization.read_bytes())) or {}
+        listed = {(folder / resource).resolve() for resource in fields.get("resources") or ()}
+        beside = {file for file in folder.iterdir() if file.suffix in _SUFFIXES and file.name != kustomization.name}
+        is_inside = all(path.exists() and path.is_relative_to(folder) for path in listed)
+        return set(fields) <= {"apiVersion", "kind", "resources"} and is_inside and beside <= listed
     return False
 
 

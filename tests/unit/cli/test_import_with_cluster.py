@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 from typer.testing import CliRunner, Result
 
@@ -68,6 +69,46 @@ def test_the_report_begins_with_the_files_that_were_not_used(tmp_path: Path) -> 
     assert (result.exit_code, first.splitlines()[0]) == (1, "would stop a client:")
     for text in ("kustomization.yaml isn't applied", "users.yaml can't be read", "more.yaml.j2 is skipped"):
         assert text in first
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("kustomization.yaml", "resources: [all.yaml, ../users]"),
+        ("kustomization.yaml", "resources: [all.yaml, https://example.com/users.yaml]"),
+        ("kustomization.yaml", "resources: []"),
+        (".deploy/users.yaml", "kind: KafkaUser"),
+        ("users.jsonnet", "{kind: 'KafkaUser'}"),
+        ("users.tf", 'manifest = { kind = "KafkaUser" }'),
+    ],
+)
+def test_a_directory_that_differs_from_what_is_deployed_is_reported(tmp_path: Path, name: str, content: str) -> None:
+    files = {
+        "users/desk.yaml": [build_user("desk", "tls")],
+        "kafka/all.yaml": [build_kafka(), build_pool()],
+        "kafka/README.md": "kind: KafkaUser",
+        "kafka/.github/lint.yaml": "name: Check each KafkaUser",
+        f"kafka/{name}": content,
+    }
+    write_files(tmp_path, files)
+    result = convert(tmp_path / "kafka")
+    heading, line = result.stderr.partition("would stop a client, unless")[0].splitlines()
+    assert (result.exit_code, heading) == (1, "would stop a client:")
+    assert name in line
+
+
+def test_strimzis_default_replicas_do_not_contradict_the_clusters_own_minimum(tmp_path: Path) -> None:
+    write_files(tmp_path, {"all.yaml": [build_kafka(config={"min.insync.replicas": 2}), build_pool()]})
+    result = convert(tmp_path)
+    assert result.exit_code == 0, result.stderr
+    assert "default.replication.factor is 2 instead of 1" in result.stderr
+
+
+def test_a_topic_setting_of_kafka_3_is_reported_once(tmp_path: Path) -> None:
+    topic = build_object("KafkaTopic", "loans", {"config": {"message.format.version": "2.8"}})
+    write_files(tmp_path, {"all.yaml": [build_kafka(), build_pool(), topic]})
+    result = convert(tmp_path)
+    assert (result.exit_code, result.stderr.count("message.format.version")) == (1, 1)
 
 
 def test_nothing_is_written_without_the_cluster(tmp_path: Path) -> None:

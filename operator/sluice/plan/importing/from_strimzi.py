@@ -58,6 +58,10 @@ _PATTERNS: Final = {"literal": "Literal", "prefix": "Prefixed"}
 _PERMISSIONS: Final = {"allow": "Allow", "deny": "Deny"}
 _OPERATIONS: Final = {found.value.lower(): found.value for found in Operation}
 QUOTAS: Final = ("producerByteRate", "consumerByteRate", "requestPercentage")
+_ADVICE_BY_PATH: Final = {
+    "spec.template": "If it copies the Secret to the client's namespace, create the User in that namespace instead",
+    "spec.quotas.controllerMutationRate": "To restrict who creates or deletes topics, use the User's acls",
+}
 
 STRIMZI_KINDS: Final = ("KafkaTopic", "KafkaUser")
 STRIMZI_GROUPS: Final = ("kafka.strimzi.io", "eventstreams.ibm.com")
@@ -206,12 +210,17 @@ def _draft_manifest(body: Part, cluster: str, namespace: str | None, old: OldClu
         )
     draft, fields = _Draft(name_object(body)), StrimziFields(body.get("spec"), "spec")
     kind, real, spec = _CONVERSIONS[body["kind"]](name, fields, draft, old)
-    draft.left_out += [f"{part.locate(unread)} has no equivalent in Sluice" for part, unread in fields.list_unread()]
+    draft.left_out += [_explain_unread(part.locate(unread)) for part, unread in fields.list_unread()]
     draft.body = imported_manifest(kind, name, namespace, cluster, real, spec)
     if not namespace:
         del draft.body["metadata"]["namespace"]
     _copy_marks(metadata, draft)
     return draft
+
+
+def _explain_unread(path: str) -> str:
+    advice = _ADVICE_BY_PATH.get(path, "Check its spelling and indentation, and whether you still need it")
+    return f"{path} has no equivalent in Sluice. {advice}"
 
 
 def _copy_marks(metadata: Part, draft: _Draft) -> None:
@@ -263,10 +272,12 @@ def _convert_topic(
         else:
             config[key] = text
     # They stay in the manifest: without a misspelt retention, a topic would get the default one.
+    # With the cluster, the report has admission's own errors instead.
+    faults = find_faults(config, DEFAULT_KAFKA_VERSION) if old is None else ()
     draft.notes += [
         f"{'the' if fault.everywhere else 'in a cluster that Sluice runs, the'} Topic will be rejected until you"
         f" correct spec.config: {fault.sentence}"
-        for fault in find_faults(config, DEFAULT_KAFKA_VERSION)
+        for fault in faults
     ]
     if config:
         spec["config"] = config

@@ -240,7 +240,10 @@ def test_a_field_that_only_the_second_of_two_copies_has_is_named_once() -> None:
     limited = build_user("shop", "prod", quotas={"controllerMutationRate": 2})
     found = convert_strimzi([build_user("shop", "prod"), limited, limited], "shared", None)
     assert len(found.manifests) == 1
-    assert found.left_out == ["KafkaUser shop: spec.quotas.controllerMutationRate has no equivalent in Sluice"]
+    (line,) = found.left_out
+    assert line.startswith(
+        "KafkaUser shop: spec.quotas.controllerMutationRate has no equivalent in Sluice. To restrict"
+    )
 
 
 def test_objects_of_several_namespaces_are_not_given_to_one_cluster_without_a_word() -> None:

@@ -417,6 +417,38 @@ def test_the_cluster_stays_in_strimzis_namespace_and_allows_those_of_its_users()
     assert has_line(convert_repository(documents, "library", "far").stops, "Secrets are in streams")
 
 
+@pytest.mark.parametrize("written", [{}, {"namespace": "front"}])
+def test_a_user_stays_with_its_password_in_the_namespace_that_strimzi_watches(written: dict[str, str]) -> None:
+    kafka = build_kafka(beside={"entityOperator": {"userOperator": {"watchedNamespace": "front"}}})
+    user = build_user("desk", "scram-sha-512")
+    user["metadata"] |= written
+    result = convert_repository([kafka, build_pool(), user, build_object("KafkaTopic", "loans", {})], "main", "streams")
+    assert [body["metadata"]["namespace"] for body in result.manifests] == ["streams", "streams", "front", "streams"]
+    assert find_spec(result)["allowedNamespaces"] == ["front"]
+    assert result.is_complete
+
+
+@pytest.mark.parametrize("requested", [None, "prod"])
+def test_a_user_of_another_environment_does_not_get_in_without_a_word(requested: str | None) -> None:
+    kafka, user = build_kafka(), build_user("tester", "tls")
+    kafka["metadata"]["namespace"] = "prod"
+    user["metadata"]["namespace"] = "staging"
+    result = convert_repository([kafka, build_pool(), user], "main", requested)
+    assert has_line(result.rejections, "KafkaUser tester: in namespace staging, but Strimzi watches prod")
+
+
+def test_the_report_says_that_the_records_and_the_network_policies_need_steps_of_their_own() -> None:
+    precautions = convert(build_kafka(), build_pool()).precautions
+    assert has_line(precautions, "add restoreFrom before you apply")
+    assert has_line(precautions, "NetworkPolicies", "sluice.dev/cluster: main")
+
+
+def test_a_cluster_that_leaves_its_version_to_an_old_strimzi_keeps_accepting_future_timestamps() -> None:
+    result = convert(build_kafka() | {"apiVersion": "kafka.strimzi.io/v1beta2"}, build_pool())
+    assert find_spec(result)["config"]["log.message.timestamp.after.max.ms"] == str(2**63 - 1)
+    assert has_line(result.precautions, "older than Kafka 2.1")
+
+
 @pytest.mark.parametrize("name", ["library", "library-cluster", "library-clients", "library-kafka"])
 def test_a_name_that_collides_with_strimzis_objects_is_refused(name: str) -> None:
     with pytest.raises(UnconvertibleError, match="Choose another name"):

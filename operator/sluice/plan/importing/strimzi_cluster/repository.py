@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION
 from sluice.api.objects import Body
+from sluice.manifests import labels
 from sluice.plan.importing.conversion import Conversion, object_names
 from sluice.plan.importing.from_strimzi import (
     CLUSTER_LABELS,
@@ -20,6 +21,7 @@ from sluice.plan.importing.from_strimzi import (
 from sluice.plan.importing.old_cluster import OldCluster
 from sluice.plan.importing.strimzi_cluster.access import build_anonymous_user, build_super_users, read_old_cluster
 from sluice.plan.importing.strimzi_cluster.listeners import ConvertedListeners, convert_listeners
+from sluice.plan.importing.strimzi_cluster.namespaces import ClusterNamespaces, place_in, place_topics_and_users
 from sluice.plan.importing.strimzi_cluster.node_pools import convert_node_pools
 from sluice.plan.importing.strimzi_cluster.pod_templates import drop_empty
 from sluice.plan.importing.strimzi_cluster.report import NOT_NEEDED, FieldOutcome, FieldReport, copy_marks
@@ -28,7 +30,7 @@ from sluice.plan.importing.strimzi_cluster.settings import (
     convert_config,
     convert_log_levels,
     convert_version,
-    is_before_kafka_4,
+    may_be_before_kafka_4,
 )
 from sluice.plan.importing.strimzi_cluster.unread_fields import report_unread_fields
 from sluice.plan.importing.strimzi_fields import StrimziFields, UnconvertibleError
@@ -69,22 +71,24 @@ def convert_repository(
         "apiVersion": API_VERSION,
         "kind": "MessagingCluster",
         "metadata": {"name": cluster, **copy_marks(kafka.inside("metadata"), report)},
-        "spec": _copy_plainly(_build_spec(spec, pools, listeners, old_name, cluster, report)),
+        "spec": _copy_plainly(_build_spec(kafka, pools, listeners, old_name, cluster, report)),
     }
     own = [manifest, *build_super_users(old, users, cluster, spec.inside("kafka"), report)]
     if listeners.has_anonymous_clients:
         own.append(build_anonymous_user(old, anonymous, cluster, conversion))
-    conversion.manifests += [_place_in(body, home) for body in own]
+    conversion.manifests += [place_in(body, home) for body in own]
 
-    members = [_place_in(body, home) for body in objects.topics_and_users]
-    convert_topics_and_users(members, cluster, namespace, home, old, conversion)
+    members = place_topics_and_users(
+        objects.topics_and_users, spec, ClusterNamespaces(old_home, home, namespace), report
+    )
+    convert_topics_and_users(members, cluster, None, home, old, conversion)
     _avoid_old_secrets(conversion, old)
     _report_missing_users(users, conversion)
     if others := [name for name in list_namespaces(conversion.manifests) if name != home]:
         manifest_spec: dict[str, Any] = conversion.manifests[0]["spec"]
         manifest_spec["allowedNamespaces"] = others
 
-    conversion.precautions[:0] = _list_precautions(spec, listeners, old_name, has_users=bool(users))
+    conversion.precautions[:0] = _list_precautions(kafka, listeners, old_name, cluster, has_users=bool(users))
     for pool in pools:
         _report_pool_marks(pool, report)
     for fields in (kafka, *pools):
@@ -143,13 +147,14 @@ def _name_anonymous_user(cluster: str, users: Iterable[Body]) -> str:
 
 
 def _build_spec(
-    spec: StrimziFields,
+    root: StrimziFields,
     pools: Sequence[StrimziFields],
     listeners: ConvertedListeners,
     old_name: str,
     cluster: str,
     report: FieldReport,
 ) -> dict[str, Any]:
+    spec = root.inside("spec")
     kafka = spec.inside("kafka")
     nodes = convert_node_pools(spec, pools, old_name, cluster, report)
     brokers = sum(pool["replicas"] for pool in nodes["nodePools"] if "broker" in pool["roles"])
@@ -163,7 +168,7 @@ def _build_spec(
         **nodes,
         "listeners": listeners.written,
         "bootstrapServices": [{"name": name} for name in listeners.bootstrap_services],
-        "config": convert_config(spec, brokers, report),
+        "config": convert_config(root, brokers, report),
         "logging": drop_empty({"levels": convert_log_levels(kafka)}),
     }
     return drop_empty(fields) | {"keys": keys}
@@ -181,14 +186,6 @@ def _copy_plainly(part: Any) -> Any:
 def _refer_to_ca(secret: str) -> dict[str, Any]:
     """Strimzi keeps a CA's private key and its certificate in two Secrets."""
     return {"secretName": secret, "caSecretRef": {"name": f"{secret}-cert", "key": "ca.crt"}}
-
-
-def _place_in(body: Body, namespace: str | None) -> dict[str, Any]:
-    """A copy of an object that is in this namespace, unless it has its own."""
-    metadata = get_part(body, "metadata")
-    if namespace is None or not metadata or metadata.get("namespace"):
-        return dict(body)
-    return {**body, "metadata": {**metadata, "namespace": namespace}}
 
 
 def _avoid_old_secrets(conversion: Conversion, old: OldCluster) -> None:
@@ -221,7 +218,7 @@ def _report_missing_users(users: Iterable[Body], conversion: Conversion) -> None
 
 
 def _list_precautions(
-    spec: StrimziFields, listeners: ConvertedListeners, old_name: str, *, has_users: bool
+    kafka: StrimziFields, listeners: ConvertedListeners, old_name: str, cluster: str, *, has_users: bool
 ) -> Iterator[str]:
     if listeners.bootstrap_services:
         yield (
@@ -229,6 +226,15 @@ def _list_precautions(
             " them all, deleted Strimzi's Service, and confirmed this with clientsStoppedFor in bootstrapServices."
             f" Clients that use {old_name}-kafka-brokers or a pod's name need the new address"
         )
+    yield (
+        "the new cluster has no records or committed offsets. To copy them, add restoreFrom before you apply the"
+        " manifests, because a running cluster can't become a standby"
+    )
+    yield (
+        "your own NetworkPolicies and Services don't match the new nodes if they select Strimzi's pods by label, as a"
+        f" client's egress rule may. Select {labels.CLUSTER}: {cluster} in these policies too, and change these"
+        " Services after you have stopped the clients"
+    )
     if has_users or listeners.needs_cluster_ca or listeners.needs_clients_ca:
         yield (
             "clients and the new cluster keep using Strimzi's Secrets. Remove the Secrets' owner references before you"
@@ -239,7 +245,7 @@ def _list_precautions(
             "only clients with a User can use the listeners with authentication. If there are KafkaUsers in other"
             " repositories, add them to the input"
         )
-    if is_before_kafka_4(spec):
+    if may_be_before_kafka_4(kafka):
         yield "the new cluster runs Kafka 4, which rejects clients that are older than Kafka 2.1. Upgrade them first"
 
 

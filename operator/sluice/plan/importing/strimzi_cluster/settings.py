@@ -32,10 +32,15 @@ _PROVIDED_VALUE: Final = re.compile(r"\$\{\w+:[^-].*\}")
 _ROOT_LEVELS: Final = ("kafka.root.logger.level", "rootLogger.level")
 
 
-def is_before_kafka_4(spec: StrimziFields) -> bool:
-    """Whether a Kafka object's spec shows that the brokers run Kafka 3 or older."""
-    version = format_setting(spec.inside("kafka").peek("version"))
-    return spec.has("zookeeper") or re.match(r"[0-3]\.", version) is not None
+def may_be_before_kafka_4(root: StrimziFields) -> bool:
+    """Whether the brokers of a Kafka object may run Kafka 3 or older."""
+    spec = root.inside("spec")
+    if spec.has("zookeeper"):
+        return True
+    if (version := spec.inside("kafka").peek("version")) is None:
+        # Strimzi chooses the version then. All of its releases with the API v1 run Kafka 4.
+        return not str(root.peek("apiVersion")).endswith("/v1")
+    return re.match(r"[0-3]\.", format_setting(version)) is not None
 
 
 def convert_version(kafka: StrimziFields, report: FieldReport) -> str | None:
@@ -53,9 +58,9 @@ def convert_version(kafka: StrimziFields, report: FieldReport) -> str | None:
     return None
 
 
-def convert_config(spec: StrimziFields, brokers: int, report: FieldReport) -> dict[str, str]:
+def convert_config(root: StrimziFields, brokers: int, report: FieldReport) -> dict[str, str]:
     """The broker settings with which the new cluster treats clients as the old one did."""
-    fields = spec.inside("kafka").inside("config")
+    fields = root.inside("spec").inside("kafka").inside("config")
     config: dict[str, str] = {}
     for key in fields.list_names():
         if (omission := _explain_omission(key, format_setting(fields.peek(key)))) is not None:
@@ -64,8 +69,15 @@ def convert_config(spec: StrimziFields, brokers: int, report: FieldReport) -> di
             config = dict.fromkeys(_SUCCESSORS[key], fields.require_text(key)) | config
         else:
             config[key] = fields.take_text(key) or ""
+    minimum = config.get("min.insync.replicas", "1")
+    if minimum != "1" and "default.replication.factor" not in config:
+        config["default.replication.factor"] = minimum
+        report.conversion.notes.append(
+            f"{fields.owner}: default.replication.factor is {minimum} instead of 1, because Sluice requires at least"
+            " as many replicas as min.insync.replicas"
+        )
     defaults = dict(_OLD_DEFAULTS)
-    if is_before_kafka_4(spec):
+    if may_be_before_kafka_4(root):
         defaults[_FUTURE_LIMIT] = _NO_LIMIT
     if added := {key: value for key, value in defaults.items() if key not in config}:
         report.conversion.notes.append(

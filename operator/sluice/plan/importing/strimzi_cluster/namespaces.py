@@ -1,0 +1,71 @@
+"""The namespaces of a converted cluster's Topics and Users."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, Final
+
+from sluice.api.objects import Body
+from sluice.plan.importing.from_strimzi import get_part, name_object
+from sluice.plan.importing.strimzi_cluster.report import FieldOutcome, FieldReport
+from sluice.plan.importing.strimzi_fields import StrimziFields
+from sluice.plan.text import join_some
+
+_OPERATORS: Final = {"KafkaTopic": "topicOperator", "KafkaUser": "userOperator"}
+
+
+@dataclass(frozen=True)
+class ClusterNamespaces:
+    """The namespaces that are known for a cluster.
+
+    Attributes:
+        old: that of the Kafka object.
+        new: that of the MessagingCluster.
+        requested: the one that replaces ``old`` in Topics and Users.
+    """
+
+    old: str | None
+    new: str | None
+    requested: str | None
+
+
+def place_topics_and_users(
+    bodies: Iterable[Body], spec: StrimziFields, namespaces: ClusterNamespaces, report: FieldReport
+) -> list[Body]:
+    """Copies with their new namespaces. Objects outside the Kafka's namespace stay, since their Secrets are there."""
+    watched = {kind: _read_watched_namespace(spec, operator, report) for kind, operator in _OPERATORS.items()}
+    placed = []
+    unwatched: dict[tuple[str, str], list[str]] = {}
+    for body in bodies:
+        own = get_part(body, "metadata").get("namespace") or watched[body["kind"]]
+        expected = watched[body["kind"]] or namespaces.old or namespaces.new
+        if own and expected and own != expected:
+            unwatched.setdefault((str(own), expected), []).append(name_object(body))
+        if own in (None, namespaces.old):
+            own = namespaces.requested or own or namespaces.new
+        placed.append(place_in(body, own))
+    report.conversion.rejections += [
+        f"{join_some(objects)}: in namespace {own}, but Strimzi watches {expected} for this cluster. Remove the"
+        f" objects that belong to another cluster of the same name, and check that {own} should be in allowedNamespaces"
+        for (own, expected), objects in unwatched.items()
+    ]
+    return placed
+
+
+def place_in(body: Body, namespace: str | None) -> dict[str, Any]:
+    """A copy of an object that is in this namespace."""
+    metadata = get_part(body, "metadata")
+    if namespace is None or not metadata:
+        return dict(body)
+    return {**body, "metadata": {**metadata, "namespace": namespace}}
+
+
+def _read_watched_namespace(spec: StrimziFields, operator: str, report: FieldReport) -> str | None:
+    operators = spec.inside("entityOperator")
+    if not operators.peek(operator):
+        return None
+    fields = operators.inside(operator)
+    namespace = fields.take_text("watchedNamespace")
+    report.add(FieldOutcome.HARMLESS, fields, "watchedNamespace", "the converted objects remain in this namespace")
+    return namespace
