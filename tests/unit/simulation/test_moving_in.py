@@ -9,6 +9,8 @@ from tests.simulation.history import story
 from tests.simulation.simulation import ViolationError
 from tests.simulation.subjects.open_listeners.access import to_user_key
 from tests.simulation.subjects.open_listeners.cluster import PORTS
+from tests.simulation.subjects.open_listeners.secrets import APP
+from tests.simulation.subjects.users.promises import to_secret_key
 
 ONE_NODE = 2
 STANDBY = 1
@@ -69,6 +71,16 @@ def test_a_user_that_a_restore_of_kubernetes_has_lost_serves_no_listener(with_st
         simulation.gitops.restore(statuses=with_statuses, then=10)
         simulation.cluster.review()
         assert simulation.cluster.nodes.connect_anonymously("plain").user is None
+
+
+@pytest.mark.parametrize(("authentication", "strimzi_keys"), [("SCRAM-SHA-512", True), ("TLS", False)])
+def test_a_secret_that_a_tool_has_restored_loses_the_keystore_that_is_no_longer_wanted(authentication, strimzi_keys):
+    with story("open", ONE_NODE) as simulation:
+        simulation.secrets.apply_user(authentication="TLS", strimzi_keys=True, then=5)
+        simulation.gitops.back_up()
+        simulation.gitops.restore(statuses=False, then=15)
+        simulation.secrets.apply_user(authentication=authentication, strimzi_keys=strimzi_keys, then=10)
+        assert "user.p12" not in simulation.get(to_secret_key(APP))["data"]
 
 
 def test_the_checks_notice_a_listener_that_opens_on_old_nodes(monkeypatch):

@@ -63,6 +63,9 @@ NO_CLUSTER: Final = "none"
 CREDENTIAL_KEYS: Final = frozenset(
     {"password", "user.crt", "user.key", KEYSTORE, KEYSTORE_PASSWORD, "sasl.jaas.config"}
 )
+_STRIMZI_KEYS: Final = frozenset({KEYSTORE, KEYSTORE_PASSWORD, "sasl.jaas.config"})
+_HAS_STRIMZI_KEYS: Final = f"{GROUP}/strimzi-keys"
+"""Annotation of a Secret in which Sluice has written those keys. In other Secrets, they belong to somebody else."""
 PASSWORD_LENGTH: Final = 32
 _CLUSTER_SECRETS: Final = ContextVar[dict[tuple[str, str], dict[str, str]] | None]("cluster_secrets", default=None)
 """The cache of `cache_cluster_secrets`: decoded Secrets by namespace and name."""
@@ -215,10 +218,12 @@ async def store_user_secret(
         labels.CLUSTER_ID_ANNOTATION: cluster_id,
         APPLIED_ANNOTATION: applied,
         labels.LISTENER: access.listener,
+        _HAS_STRIMZI_KEYS: "true" if user.spec.strimzi_keys else None,
     }
     data: dict[str, str | bytes] = {**secret_data(access), **file_configurations(access, user.spec.secret_mount_path)}
     if user.spec.strimzi_keys:
         data |= strimzi_entries(access)
+    await _remove_unwanted_strimzi_keys(context, user, secret, data.keys())
     desired = user_secret(
         name=secret.name,
         namespace=user.namespace,
@@ -234,6 +239,22 @@ async def store_user_secret(
     # An apply leaves keys that somebody else owns too, as kubectl does after it has restored the Secret.
     if access.token_file and (stale := secret.data.keys() & CREDENTIAL_KEYS):
         await context.kube.patch("v1", "Secret", user.namespace, secret.name, {"data": dict.fromkeys(sorted(stale))})
+
+
+async def _remove_unwanted_strimzi_keys(
+    context: Context, user: User, secret: UserSecret, wanted: Collection[str]
+) -> None:
+    """Remove the keys that would no longer follow rotations. An apply leaves them in a Secret that was restored."""
+    if not secret.annotation(_HAS_STRIMZI_KEYS):
+        return
+    present = ((secret.body or {}).get("data") or {}).keys()
+    unwanted = sorted(_STRIMZI_KEYS.intersection(present).difference(wanted))
+    if not unwanted:
+        return
+    patch: dict[str, object] = {"data": dict.fromkeys(unwanted)}
+    if not user.spec.strimzi_keys:
+        patch["metadata"] = {"annotations": {_HAS_STRIMZI_KEYS: None}}
+    await context.kube.patch("v1", "Secret", user.namespace, secret.name, patch)
 
 
 async def disown_secret(context: Context, user: User, secret: UserSecret) -> None:

@@ -136,5 +136,9 @@ class StrimziKeys(Subject):
         except ConnectionFailedError as error:
             protocol = error
         cluster.require(promise, protocol == config["security.protocol"], f"the listener has {protocol}")
-        principal = Credentials.read(APP, None, secret).find_principal(simulation)
+        if "sasl.password" in config:
+            credentials = Credentials(APP, config["sasl.username"], config["sasl.password"], None, None, secret)
+        else:
+            credentials = Credentials.read(APP, None, secret)
+        principal = credentials.find_principal(simulation)
         cluster.require(promise, principal == f"User:{APP.name}", f"it is {principal}")
