@@ -25,7 +25,6 @@ from e2e.support.environment import USUAL_IMAGES, prepare
 RESULTS: Final = Path(__file__).parents[1] / "results" / "moving.json"
 _SERVED: Final = 5
 _CONVERTED_SHARE: Final = 14 / 15
-_AT_A_TIME: Final = 3
 
 
 def _measure_conversion(inputs: Sequence[ConvertedInput]) -> tuple[dict[str, float], object]:
@@ -59,7 +58,7 @@ def _measure_conversion(inputs: Sequence[ConvertedInput]) -> tuple[dict[str, flo
 def _measure_serving(inputs: Sequence[ConvertedInput]) -> tuple[dict[str, float], object]:
     chosen = choose_different(inputs, _SERVED)
     environment = prepare(images=USUAL_IMAGES)
-    with ThreadPoolExecutor(_AT_A_TIME) as pool:
+    with ThreadPoolExecutor(_SERVED) as pool:
         results = list(pool.map(partial(serve, environment), chosen))
     measured = {
         one.name: result | {"listeners": [old._asdict() for old in one.old_listeners if old.inside]}

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import secrets
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
@@ -53,7 +53,9 @@ def _start_and_visit(space: Kubectl, converted: ConvertedInput) -> dict[str, str
     (kafka,) = find_objects(converted.documents, "Kafka")
     old_name = kafka["metadata"]["name"]
     nodes = [kafka, *find_objects(converted.documents, "KafkaNodePool")]
-    cluster, *members = convert_documents([*nodes, *_build_visitors(old_name)], space.namespace)
+    inside = [listener for listener in converted.old_listeners if listener.inside]
+    visitors = _build_visitors(old_name, {listener.login for listener in inside})
+    cluster, *members = convert_documents([*nodes, *visitors], space.namespace)
     scale_down(cluster)
     _grant_anonymous_acls(members)
     space.apply(_build_old_secrets(kafka))
@@ -69,7 +71,6 @@ def _start_and_visit(space: Kubectl, converted: ConvertedInput) -> dict[str, str
     space.run("patch", "messagingcluster", CLUSTER, "--type=merge", "--patch", patch)
     space.wait_condition("messagingcluster", CLUSTER, "BootstrapServicesReady", "True", timeout=_PATIENCE_SECONDS)
 
-    inside = [listener for listener in converted.old_listeners if listener.inside]
     space.apply(_build_client_pod(f"{old_name}-kafka-bootstrap", inside))
     space.wait("pod", "client", _has_ended, timeout=_PATIENCE_SECONDS)
     output = space.run("logs", "client").strip()
@@ -89,18 +90,18 @@ def scale_down(cluster: Body) -> None:
     spec["config"] |= {**objects.CALM, "offsets.topic.num.partitions": "4"}
 
 
-def _build_visitors(old_name: str) -> list[Body]:
-    """A KafkaTopic, and a KafkaUser for each kind of login. The inputs needn't have any."""
+def _build_visitors(old_name: str, logins: Collection[str]) -> list[Body]:
+    """A KafkaTopic, and a KafkaUser for each of these kinds of login. The inputs needn't have any."""
     acls = [
         {"resource": {"type": type_, "name": _TOPIC, "patternType": "prefix"}, "operations": ["All"]}
         for type_ in ("topic", "group")
     ]
     authorization = {"type": "simple", "acls": acls}
-    specs = (
-        ("KafkaTopic", _TOPIC, {"partitions": 1, "replicas": 1}),
-        ("KafkaUser", _WITH_PASSWORD, {"authentication": {"type": "scram-sha-512"}, "authorization": authorization}),
-        ("KafkaUser", _WITH_CERTIFICATE, {"authentication": {"type": "tls"}, "authorization": authorization}),
-    )
+    specs: list[tuple[str, str, Body]] = [("KafkaTopic", _TOPIC, {"partitions": 1, "replicas": 1})]
+    for login, name in (("SCRAM-SHA-512", _WITH_PASSWORD), ("TLS", _WITH_CERTIFICATE)):
+        if login in logins:
+            spec = {"authentication": {"type": login.lower()}, "authorization": authorization}
+            specs.append(("KafkaUser", name, spec))
     labels = {"strimzi.io/cluster": old_name}
     return [
         {"apiVersion": "kafka.strimzi.io/v1", "kind": kind, "metadata": {"name": name, "labels": labels}, "spec": spec}
