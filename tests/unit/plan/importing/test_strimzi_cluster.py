@@ -219,6 +219,13 @@ def test_a_user_that_the_new_cluster_would_not_have_is_reported_first() -> None:
     assert has_line(result.stops, "User van is paused")
 
 
+def test_a_user_without_a_listener_for_its_login_is_reported() -> None:
+    result = convert(build_kafka(), build_pool(), build_user("desk", "scram-sha-512"), build_user("van", "tls"))
+    assert [note for note in result.notes if "Ready" in note] == [
+        "User desk won't be Ready until you add a listener with authentication SCRAM-SHA-512"
+    ]
+
+
 def test_each_default_of_sluices_that_clients_notice_is_replaced_by_strimzis() -> None:
     config = find_spec(convert(build_kafka(), build_pool()))["config"]
     assert config == {

@@ -84,6 +84,7 @@ def convert_repository(
     convert_topics_and_users(members, cluster, None, home, old, conversion)
     _avoid_old_secrets(conversion, old)
     _report_missing_users(users, conversion)
+    _report_missing_logins(listeners, conversion)
     if others := [name for name in list_namespaces(conversion.manifests) if name != home]:
         manifest_spec: dict[str, Any] = conversion.manifests[0]["spec"]
         manifest_spec["allowedNamespaces"] = others
@@ -214,6 +215,17 @@ def _report_missing_users(users: Iterable[Body], conversion: Conversion) -> None
             conversion.stops.append(
                 f"User {name} is paused like its KafkaUser, so Sluice doesn't create it in the new cluster. Remove the"
                 f" annotation {PAUSED_ANNOTATION}"
+            )
+
+
+def _report_missing_logins(listeners: ConvertedListeners, conversion: Conversion) -> None:
+    offered = {listener["authentication"] for listener in listeners.written}
+    users = [body for body in conversion.manifests if body["kind"] == "User"]
+    for authentication in sorted({"TLS", "SCRAM-SHA-512"} - offered):
+        if names := [user["metadata"]["name"] for user in users if user["spec"]["authentication"] == authentication]:
+            conversion.notes.append(
+                f"{name_items('User', names)} won't be Ready until you add a listener with authentication"
+                f" {authentication}"
             )
 
 
