@@ -194,9 +194,8 @@ class UserReconciler:
         ending, warn_at = warn_of_ending_logins(self._context, user, status.former_logins, now)
         work.check_times += warn_at
         closed = work.closed_listeners
-        message = ". ".join(
-            filter(None, [work.password_refusal, closed and closed.message, late, *ending, *work.notes])
-        )
+        why_closed = closed.message if closed else None
+        message = ". ".join(filter(None, [work.password_refusal, why_closed, late, *ending, *work.notes]))
         ready = _applied_conditions(self._context, user, message)
         if work.password_refusal and ready[0].status == "True":
             ready = conditions.stalled_conditions(user, now, Reason.PASSWORD_REFUSED, message)

@@ -264,7 +264,8 @@ def _name_bootstrap_service(old: _OldListener, old_name: str) -> str | None:
 
 
 def _suits_workers(listener: dict[str, Any]) -> bool:
-    return listener["type"] == "ClusterIP" and listener.get("tls", True) and listener["authentication"] != "None"
+    has_tls = bool(listener.get("tls", True))
+    return has_tls and listener["type"] == "ClusterIP" and listener["authentication"] != "None"
 
 
 def _add_worker_listener(

@@ -35,7 +35,7 @@ def place_topics_and_users(
 ) -> list[Body]:
     """Copies with their new namespaces. Objects outside the Kafka's namespace stay, since their Secrets are there."""
     watched = {kind: _read_watched_namespace(spec, operator, report) for kind, operator in _OPERATORS.items()}
-    placed = []
+    placed: list[Body] = []
     unwatched: dict[tuple[str, str], list[str]] = {}
     for body in bodies:
         own = get_part(body, "metadata").get("namespace") or watched[body["kind"]]
