@@ -118,7 +118,8 @@ webhooks:
         scope: Namespaced
     sideEffects: None
     timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
-  # Records who asks for a cluster's restore or promotion, or opens a standby, and who approves it. No other write of a MessagingCluster waits for it.
+  # Records who asks for a cluster's restore or promotion, or opens a standby, and who approves it.
+  # A new clientsStoppedFor waits for it too, because only the operator refuses that on a standby. No other write of a MessagingCluster does.
   - name: guard-restores.sluice.dev
     admissionReviewVersions: [v1]
     clientConfig:
@@ -135,6 +136,10 @@ webhooks:
           oldObject.spec.restoreFrom != object.spec.restoreFrom)) ||
           (oldObject != null && has(oldObject.spec.restoreFrom) && has(object.spec) && !has(object.spec.restoreFrom) &&
           oldObject.?status.?restore.?standby.?state.orValue('Promoted') != 'Promoted') ||
+          (oldObject != null && (has(oldObject.spec.restoreFrom) || (has(oldObject.status) && has(oldObject.status.restore))) &&
+          has(object.spec) && has(object.spec.bootstrapServices) &&
+          object.spec.bootstrapServices.exists(entry, has(entry.clientsStoppedFor) &&
+          !(has(oldObject.spec.bootstrapServices) && entry in oldObject.spec.bootstrapServices))) ||
           ['requested-by', 'approve', 'break-glass', 'approved-by', 'glass-broken-by'].exists(name,
           (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/' + name].orValue('') : '') !=
           (oldObject != null && has(oldObject.metadata.annotations) ?

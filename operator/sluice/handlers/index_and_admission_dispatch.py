@@ -155,7 +155,9 @@ def access_fields(cluster: Body | None) -> object:
     deadlines = [((status.get("keys") or {}).get(subject) or {}).get(field) for subject, field in _DEADLINES]
     conditions = status.get("conditions") or ()
     support = [
-        entry.get("status") for entry in conditions if entry.get("type") == ConditionType.OPEN_LISTENERS_SUPPORTED
+        (entry.get("status"), entry.get("observedGeneration"))
+        for entry in conditions
+        if entry.get("type") == ConditionType.OPEN_LISTENERS_SUPPORTED
     ]
     return _terms_of_use(cluster), answers, runs, spec.get("listeners"), status.get("listeners"), deadlines, support
 

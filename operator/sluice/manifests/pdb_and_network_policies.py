@@ -24,7 +24,7 @@ class OwnPods(Enum):
 
 
 class PortRule(NamedTuple):
-    """The peers that may connect to a port that has a rule of its own. There is at least one."""
+    """The peers that may connect to a port that has a rule of its own. With `OwnPods.NONE`, there is at least one."""
 
     peers: Sequence[NetworkPolicyPeer]
     own_pods: OwnPods

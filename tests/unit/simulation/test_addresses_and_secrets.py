@@ -151,6 +151,7 @@ def test_the_name_changes_hands_only_when_the_clients_are_stopped_and_strimzi_ha
         confirm(simulation)
         simulation.wait(30)
         assert "strimzi.io/pause-reconciliation" in read_condition(simulation)["message"]
+        assert "remove clientsStoppedFor" in read_condition(simulation)["message"]
         assert copy_objects(simulation, [SERVICE]) == old
         assert simulation.is_ready(CLUSTER)
 

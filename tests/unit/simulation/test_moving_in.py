@@ -7,6 +7,7 @@ from sluice.engine.user import listener_marks, secret
 from sluice.plan.user import open_listener_use
 from tests.simulation.history import story
 from tests.simulation.simulation import ViolationError
+from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.open_listeners.access import to_user_key
 from tests.simulation.subjects.open_listeners.cluster import PORTS
 from tests.simulation.subjects.open_listeners.secrets import APP
@@ -124,10 +125,21 @@ def test_the_checks_notice_a_keystore_that_misses_a_rotation(monkeypatch):
         rotate(simulation)
 
 
+@pytest.mark.parametrize("has_status", [True, False])
+@pytest.mark.parametrize("has_webhook", [True, False])
+def test_a_standby_accepts_no_confirmation_that_would_take_effect_at_its_promotion(has_webhook, has_status):
+    with story("moving", STANDBY) as simulation:
+        region = simulation.moving.site.region
+        if not has_status:
+            region.kubernetes.merge(*CLUSTER, {"status": None})
+        simulation.moving.confirm_early(has_webhook=has_webhook, then=10)
+        assert "clientsStoppedFor" not in str(region.get(CLUSTER)["spec"])
+
+
 def test_the_checks_notice_a_standby_that_takes_the_name(monkeypatch):
     def confirm(simulation):
         simulation.moving.delete_foreign_service()
-        simulation.moving.confirm_early(has_webhook=False, then=10)
+        simulation.moving.store_confirmation(then=10)
 
     monkeypatch.setattr(bootstrap_services, "waits_for_restore", lambda _: False)
     with pytest.raises(ViolationError, match="never has the name"), story("moving", STANDBY) as simulation:

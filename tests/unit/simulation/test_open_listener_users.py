@@ -2,21 +2,26 @@
 
 from contextlib import contextmanager
 
+import pytest
+
 from sluice.api.objects import Key
 from tests.simulation.simulation import Simulation
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from tests.simulation.subjects.own_cluster import OwnCluster
+from tests.unit.engine.world import refuse_writes
 
 ONE_NODE = 2
 LEGACY = Key("User", CLUSTER.namespace, "legacy")
 TLS = {"name": "tls", "port": 9093}
 PLAIN = {"name": "plain", "port": 9092, "tls": False, "authentication": "None", "user": "legacy"}
+POLICY = Key("NetworkPolicy", CLUSTER.namespace, "demo-nodes")
+SHOP = {"podSelector": {"matchLabels": {"app": "shop"}}}
 
 
 @contextmanager
-def cluster_with_open_listener():
+def cluster_with_open_listener(listener=PLAIN):
     simulation = Simulation((OwnCluster,), ONE_NODE)
-    simulation.cluster.spec |= {"keys": {}, "listeners": [TLS, PLAIN]}
+    simulation.cluster.spec |= {"keys": {}, "listeners": [TLS, listener]}
     with simulation:
         wait_until(simulation, lambda: "unusedSince" in read_listener(simulation))
         yield simulation
@@ -34,9 +39,13 @@ def read_listener(simulation):
     return next(iter(simulation.get_status(CLUSTER).get("openListeners", ())), {})
 
 
-def create_legacy(simulation):
+def apply_legacy(simulation):
     acls = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
     assert simulation.apply(*LEGACY, {"clusterRef": CLUSTER_REF, "authentication": "None", "acls": acls})
+
+
+def create_legacy(simulation):
+    apply_legacy(simulation)
     wait_until(simulation, lambda: simulation.is_ready(LEGACY))
 
 
@@ -84,3 +93,23 @@ def test_a_user_whose_finalizer_is_removed_closes_its_listener_within_seconds():
         simulation.wait(3)
         assert not client.may("Read", "Topic", "orders")
         assert "doesn't exist" in read_listener(simulation)["closed"]
+
+
+@pytest.mark.parametrize(
+    "refused", [POLICY, Key("Service", CLUSTER.namespace, "demo-plain-bootstrap")], ids=["policy", "service"]
+)
+def test_a_listener_gets_its_user_only_when_the_network_is_as_narrow_as_the_spec(refused):
+    exposed = PLAIN | {"annotations": {"example.com/expose": "true"}}
+    with cluster_with_open_listener(exposed) as simulation:
+        client = simulation.cluster.nodes.connect_anonymously("plain", "10.0.0.7")
+        before_write = simulation.kubernetes.before_write
+        refuse_writes(simulation.kubernetes, refused, 403, "Forbidden", "a policy forbids this")
+        simulation.edit(CLUSTER, {"listeners": [TLS, PLAIN | {"clientPeers": [SHOP]}]})
+        apply_legacy(simulation)
+        simulation.wait(70)
+        assert simulation.kafka.find_listener_user("plain") is None
+        assert not client.may("Read", "Topic", "orders")
+        assert f"couldn't update {refused.kind} {refused.name}" in read_listener(simulation)["closed"]
+
+        simulation.kubernetes.before_write = before_write
+        wait_until(simulation, lambda: simulation.kafka.find_listener_user("plain") == "legacy")

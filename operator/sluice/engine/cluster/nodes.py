@@ -26,7 +26,7 @@ from sluice.engine.cluster.node_properties import (
     ensure_properties,
     list_broker_properties,
 )
-from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.cluster.objects import Attempt, ClusterObjects
 from sluice.engine.cluster.pod_templates import note_missing_needs
 from sluice.engine.cluster.step_values import DesiredNodes
 from sluice.engine.cluster.tls_routes import GatewayRoutes, RoutesResult
@@ -93,6 +93,7 @@ class NodeBuilder:
         self._tokens = broker_settings(self._cluster, read_token_keys(objects))
         self._unprepared: set[int] = set()
         """Nodes that get no new configuration, because an object that they share with others couldn't be written."""
+        self._unapplied_network: list[str] = []
         running = [*objects.all("StatefulSet"), *objects.all("Pod")]
         self._former_ports = former_ports(self._cluster.spec.listeners, running)
         self._former_listeners = FormerListeners(objects)
@@ -139,8 +140,10 @@ class NodeBuilder:
         problems = [*of_claims, *others, *routed.problems, *own.problems]
         settings = self._context.settings
         problems += find_forbidden_listener_problems(listeners, allow_open_listeners=settings.allow_open_listeners)
-        with self._attempt_for(nodes):
+        with self._attempt_for(nodes) as policy:
             await ensure_network_policy(self._objects, settings, self._former_ports, self._former_listeners.ports)
+        if policy.failed:
+            self._unapplied_network.append(f"NetworkPolicy {names.network_policy(self._cluster.name)}")
         complete = [node for node in nodes if node.id not in where.incomplete]
         kept = {*where.incomplete, *(node.id for node in leftover)}
         tls = await self._ensure_tls_secrets(complete, where, kept, has_authorities=has_authorities)
@@ -150,7 +153,16 @@ class NodeBuilder:
         served = self._served - routed.unserved - own.unserved(self._cluster)
         configured = count_configured_brokers(self._objects)
         desired = DesiredNodes(
-            nodes, stateful_sets, where, leaving, leftover, problems, served, configured, self._changing
+            nodes,
+            stateful_sets,
+            where,
+            leaving,
+            leftover,
+            problems,
+            served,
+            configured,
+            self._changing,
+            self._unapplied_network,
         )
         configs = {node.id: self._build_config(node, desired) for node in complete}
         if has_authorities:
@@ -167,10 +179,10 @@ class NodeBuilder:
         return desired
 
     @contextmanager
-    def _attempt_for(self, nodes: Iterable[Node]) -> Iterator[None]:
+    def _attempt_for(self, nodes: Iterable[Node]) -> Iterator[Attempt]:
         """Attempt writes that the configuration of several nodes refers to."""
         with self._objects.attempt() as outcome:
-            yield
+            yield outcome
         if outcome.failed:
             self._unprepared.update(node.id for node in nodes)
 
@@ -269,6 +281,8 @@ class NodeBuilder:
         with self._objects.attempt() as unrouting:
             await self._routes.load()
             await self._routes.delete_unused([*desired, *self._former_listeners.list_routed_services(brokers)], spared)
+        if unrouting.failed:
+            self._unapplied_network.append("the TLSRoutes")
         for body in find_blocking_services(desired, self._objects.all("Service")):
             await self._objects.discard(body)
         known = hosts_in_use(self._objects)
@@ -276,6 +290,8 @@ class NodeBuilder:
         for body in desired:
             service = body["metadata"]["name"]
             await self._ensure_service(body, brokers)
+            if self._objects.is_outdated("Service", service):
+                self._unapplied_network.append(f"Service {service}")
             observed[service] = _address(self._objects.get("Service", service), known.get(service))
         used = observed.keys() | {body["metadata"]["name"] for body in self._former_listeners.list_services(brokers)}
         used |= list_kept_bootstrap_services(self._objects, self._identity.cluster_id)

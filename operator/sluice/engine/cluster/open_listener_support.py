@@ -9,7 +9,7 @@ from sluice.engine.cluster.log_levels import ReadLogLevels, ask_nodes_for_logger
 from sluice.engine.cluster.step_values import ObservedCluster
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.cluster.open_listener_support import SUPPORT_LOGGER, assess_support
+from sluice.plan.cluster.open_listener_support import SUPPORT_LOGGER, assess_support, report_unapplied_network
 from sluice.plan.cluster.restart_gate import NodeHealth
 
 
@@ -25,5 +25,7 @@ async def check_open_listener_support(
     answers = await ask_nodes_for_loggers(context, cluster, ready, [SUPPORT_LOGGER], read)
     loggers = {node.name: answers.get(node.name) for node in nodes}
     support = assess_support(loggers, was_supported=has_true_condition(cluster, type_))
+    if support.is_supported and observed.desired.unapplied_network:
+        support = report_unapplied_network(observed.desired.unapplied_network)
     reason = Reason.READY if support.is_supported else Reason.OPEN_LISTENERS_PENDING
     return [conditions.make_condition(type_, support.is_supported, reason, support.message)]

@@ -51,6 +51,7 @@ class DesiredNodes:
         served: names of the listeners that every broker has.
         configured_brokers: the number of brokers that the nodes' present defaults are for; 0 if unknown.
         changing_listeners: the brokers' security of each listener whose protection isn't yet the one in the spec.
+        unapplied_network: objects that decide who reaches the listeners, and that couldn't be updated.
     """
 
     nodes: Sequence[Node]
@@ -62,6 +63,7 @@ class DesiredNodes:
     served: frozenset[str] = frozenset()
     configured_brokers: int = 0
     changing_listeners: Mapping[str, Sequence[ListenerSecurity]] = field(default_factory=dict)
+    unapplied_network: Sequence[str] = ()
 
     @property
     def broker_ids(self) -> frozenset[int]:

@@ -11,13 +11,18 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Any
+from typing import Any, Final
 
 from sluice.api.cluster import BootstrapService
 from sluice.api.reasons import Reason
 from sluice.api.restore import ENDED_PHASES
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_some, name_items
+
+_TAKEN_WHEN_FREE: Final = (
+    "If you start the clients again before that, remove clientsStoppedFor, because Sluice takes the name as soon as it "
+    "is free"
+)
 
 
 class NameHolder(Enum):
@@ -63,7 +68,7 @@ def explain_withheld_name(found: BootstrapName, kafka_id: str, *, is_restoring: 
     if not is_confirmed:
         return Problem(Reason.CONFIRMATION_REQUIRED, _describe_confirmation(found.entry, kafka_id))
     if found.holder is not NameHolder.NOBODY:
-        return Problem(Reason.CONFLICT, _describe_other_holder(name, found.holder))
+        return Problem(Reason.CONFLICT, f"{_describe_other_holder(name, found.holder)}. {_TAKEN_WHEN_FREE}")
     if found.unprepared:
         message = (
             f"Sluice will create Service {name} when the brokers' certificates include that name, and is waiting for "
@@ -124,12 +129,12 @@ def check_provided_certificates(found: BootstrapName) -> tuple[list[Problem], li
 
 def refuse_early_confirmations(body: Mapping[str, Any], old_body: Mapping[str, Any] | None) -> Iterator[str]:
     """Refusals of confirmations that are added during a restore. They would take effect at any later failover."""
-    status = (old_body or {}).get("status") or {}
-    restore = status.get("restore")
-    if old_body is None or restore is None or restore.get("phase") in ENDED_PHASES:
+    if old_body is None or not _may_be_restoring(old_body):
         return
-    kafka_id = status.get("clusterId")
-    for name in sorted(_list_confirmed(body, kafka_id) - _list_confirmed(old_body, kafka_id)):
+    kafka_id = (old_body.get("status") or {}).get("clusterId")
+    for name, confirmed_id in sorted(_list_confirmations(body) - _list_confirmations(old_body)):
+        if kafka_id not in (None, confirmed_id):
+            continue
         yield (
             f"clientsStoppedFor can't be set for Service {name} while the cluster is a standby or is being restored, "
             "because running consumers could then reach the cluster as soon as it opens. Switch over or finish the "
@@ -137,6 +142,14 @@ def refuse_early_confirmations(body: Mapping[str, Any], old_body: Mapping[str, A
         )
 
 
-def _list_confirmed(body: Mapping[str, Any], kafka_id: str | None) -> set[str]:
+def _may_be_restoring(body: Mapping[str, Any]) -> bool:
+    """Whether a cluster isn't known to have opened. A backup tool can bring a standby back without its status."""
+    status = body.get("status") or {}
+    if (restore := status.get("restore")) is not None:
+        return restore.get("phase") not in ENDED_PHASES
+    return "restoreFrom" in body["spec"] and "clusterId" not in status
+
+
+def _list_confirmations(body: Mapping[str, Any]) -> set[tuple[str, str]]:
     entries = body["spec"].get("bootstrapServices") or ()
-    return {entry["name"] for entry in entries if kafka_id and entry.get("clientsStoppedFor") == kafka_id}
+    return {(entry["name"], entry["clientsStoppedFor"]) for entry in entries if entry.get("clientsStoppedFor")}

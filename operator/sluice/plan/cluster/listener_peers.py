@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -34,7 +35,8 @@ def plan_client_ports(
     """Choose the rule of each port on which a broker listens, or is going to.
 
     While a port passes from one listener to another, a separate rule wins over the shared one. Of two separate rules,
-    that of the listener that the brokers still have there wins.
+    that of the listener that the brokers still have there wins. The rule of an open listener wins over both, because
+    nothing but the network keeps the other listener's clients out.
 
     Args:
         old_ports: ports that brokers still have for a listener whose port has changed, by its name.
@@ -50,8 +52,25 @@ def plan_client_ports(
         rule = _find_separate_rule(spec, listener)
         if rule is not None and port not in kept:
             separate[port] = rule
+    separate |= _restrict_contested_ports(spec, owners, removed_ports)
+    kept = [port for port in kept if port not in separate]
     ports = dict.fromkeys([*(port for port, _ in owners), *removed_ports])
     return ClientPorts([port for port in ports if port not in separate and port not in kept], separate, kept)
+
+
+def _restrict_contested_ports(
+    spec: MessagingClusterSpec, owners: Sequence[tuple[int, Listener]], removed_ports: Sequence[int]
+) -> dict[int, PortRule]:
+    """The rules of the ports that an open listener with peers has on some brokers, and another listener on others."""
+    uses = Counter([*(port for port, _ in owners), *removed_ports])
+    rules: dict[int, PortRule] = {}
+    for port, listener in owners:
+        rule = _find_separate_rule(spec, listener)
+        if uses[port] == 1 or not listener.is_open or rule is None:
+            continue
+        common = [peer for peer in rules.get(port, rule).peers if peer in rule.peers]
+        rules[port] = PortRule(common, OwnPods.OPERATOR)  # the other listener may have certificates to verify
+    return rules
 
 
 def _find_separate_rule(spec: MessagingClusterSpec, listener: Listener) -> PortRule | None:

@@ -6,17 +6,18 @@ The spec can't answer that, since ``spec.image`` may be any image. Older classes
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import Cluster, find_condition
-from sluice.plan.text import name_items
+from sluice.plan.text import join_some, name_items
 
 SUPPORT_LOGGER: Final = "sluice.open-listeners"
 """A logger that only an authorizer with these classes creates."""
 _NOT_CHECKED: Final = "Sluice hasn't checked yet whether all Kafka nodes support listeners without authentication"
+_NOT_APPLIED: Final = "Sluice hasn't applied the cluster's latest spec to its Services and its NetworkPolicy yet"
 
 
 @dataclass(frozen=True)
@@ -50,11 +51,23 @@ def assess_support(loggers: Mapping[str, Collection[str] | None], *, was_support
     return OpenListenerSupport(True, "all Kafka nodes support listeners without authentication")
 
 
+def report_unapplied_network(objects: Sequence[str]) -> OpenListenerSupport:
+    """The verdict while these objects may admit clients that the spec keeps away from a listener."""
+    message = (
+        f"Sluice couldn't update {join_some(objects)}, and opens no listener without authentication until it has, "
+        "because clients that the spec excludes could reach that listener. See the cluster's Ready condition"
+    )
+    return OpenListenerSupport(False, message)
+
+
 def explain_missing_support(cluster: Cluster) -> str | None:
-    """The reason why no open listener may be given to a User now; None if all nodes support open listeners."""
+    """The reason why no open listener may be given to a User now; None if the nodes and the network are ready."""
     condition = find_condition(cluster, ConditionType.OPEN_LISTENERS_SUPPORTED)
     if condition is None:
         return _NOT_CHECKED
-    if condition.status == "True":
-        return None
-    return condition.message
+    if condition.status != "True":
+        return condition.message
+    # One edit can give a listener both a User with more rights and fewer peers.
+    if condition.observed_generation != cluster.generation:
+        return _NOT_APPLIED
+    return None

@@ -648,10 +648,12 @@ webhooks:
     expression: '(has(object.spec) && has(object.spec.restoreFrom) && (oldObject == null || !has(oldObject.spec.restoreFrom)
       || oldObject.spec.restoreFrom != object.spec.restoreFrom)) || (oldObject != null && has(oldObject.spec.restoreFrom)
       && has(object.spec) && !has(object.spec.restoreFrom) && oldObject.?status.?restore.?standby.?state.orValue(''Promoted'')
-      != ''Promoted'') || [''requested-by'', ''approve'', ''break-glass'', ''approved-by'', ''glass-broken-by''].exists(name,
-      (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject
-      != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''')
-      : ''''))'
+      != ''Promoted'') || (oldObject != null && (has(oldObject.spec.restoreFrom) || (has(oldObject.status) && has(oldObject.status.restore)))
+      && has(object.spec) && has(object.spec.bootstrapServices) && object.spec.bootstrapServices.exists(entry, has(entry.clientsStoppedFor)
+      && !(has(oldObject.spec.bootstrapServices) && entry in oldObject.spec.bootstrapServices))) || [''requested-by'', ''approve'',
+      ''break-glass'', ''approved-by'', ''glass-broken-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
+      + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/''
+      + name].orValue('''') : ''''))'
   matchPolicy: Equivalent
   namespaceSelector:
     matchExpressions:

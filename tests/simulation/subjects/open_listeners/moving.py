@@ -62,7 +62,7 @@ class MovingIn(Subject):
         chance = random.Random(f"moving {simulation.seed}")  # noqa: S311 - it has to be repeatable
         self._way, self._death = chance.choice(_WAYS), chance.choice(DEATHS)
         self._backup = None
-        self._is_confirmed = self._has_lost_status = False
+        self._is_confirmed = False
         sites.primary.kafka.produce(LEDGER, 0, *_RECORDS)
         sites.await_ready(sites.primary, ARCHIVE)
         simulation.wait(20)  # for a restore point with the records
@@ -96,15 +96,21 @@ class MovingIn(Subject):
 
     @action(3, always=True, has_webhook=(True, False), when=_is_closed)
     def confirm_early(self, has_webhook):
-        """Without the webhook, the confirmation is stored."""
         kubernetes, webhooks = self._region.kubernetes, self._region.kubernetes.webhooks
-        is_refusable = has_webhook and webhooks is not None and not (self._is_confirmed or self._has_lost_status)
+        is_refusable = not self._is_confirmed
         kubernetes.webhooks = webhooks if has_webhook else None
         is_accepted = self._confirm()
         if self._region.operator.alive:
             kubernetes.webhooks = webhooks
-        if is_accepted and is_refusable and self._region.operator.alive:
+        if is_accepted and is_refusable:
             self.simulation.violate("a confirmation is refused until the cluster has opened", self.site.describe())
+
+    @action(1, when=_is_closed)
+    def store_confirmation(self):
+        """Somebody has removed the webhook configurations, so nothing refuses the confirmation."""
+        entry = {"name": OLD_NAME, "clientsStoppedFor": self.site.kafka.cluster_id}
+        self._region.kubernetes.merge(*CLUSTER, {"spec": {"bootstrapServices": [entry]}})
+        self._is_confirmed = True
 
     @action(2, when=_is_closed)
     def delete_foreign_service(self):
@@ -127,7 +133,6 @@ class MovingIn(Subject):
     @action(1.5, when=_is_closed)
     def lose_status(self):
         """A tool writes the MessagingCluster back without its status."""
-        self._has_lost_status = True
         self._region.operator.kill()
         self._region.kubernetes.merge(*CLUSTER, {"status": None})
         self.simulation.wait(10)

@@ -20,7 +20,7 @@ TLS = {"name": "tls", "port": 9093}
 PLAIN = {"name": "plain", "port": 9092, "tls": False, "authentication": "None", "user": "legacy"}
 ANONYMOUS = {"name": "anonymous", "port": 9094, "authentication": "None", "user": "legacy"}
 PASSWORD = {"name": "password", "port": 9095, "tls": False, "authentication": "SCRAM-SHA-512"}
-SHOP, BILLING = ({"podSelector": {"matchLabels": {"app": app}}} for app in ("shop", "billing"))
+SHOP, BILLING, GUESTS = ({"podSelector": {"matchLabels": {"app": app}}} for app in ("shop", "billing", "guests"))
 
 
 async def observe(world, *listeners, **fields):
@@ -69,6 +69,25 @@ async def test_a_port_keeps_its_peers_while_a_broker_still_has_the_listener_ther
         await observe(world, *listeners)
         assert read_sources(world, PLAIN["port"]) == [SHOP]
         assert read_sources(world, TLS["port"]) is None
+
+
+@pytest.mark.parametrize(
+    ("former", "moved", "peers"),
+    [
+        (PASSWORD, False, [SHOP, BILLING]),
+        (PASSWORD, True, [SHOP, BILLING]),
+        (ANONYMOUS, False, [SHOP, BILLING]),
+        (ANONYMOUS, True, [SHOP]),
+    ],
+    ids=["replaces a login", "follows a login", "replaces an open listener", "follows an open listener"],
+)
+async def test_an_open_listener_does_not_admit_the_peers_of_the_one_whose_port_it_takes(world, former, moved, peers):
+    former = former | {"clientPeers": [SHOP, GUESTS]}
+    await observe(world, TLS, former | {"port": PLAIN["port"]})
+    for _ in range(2):
+        await observe(world, TLS, PLAIN | {"clientPeers": [SHOP, BILLING]}, *([former] if moved else []))
+        _, operator = read_sources(world, names.REPLICATION_PORT)
+        assert read_sources(world, PLAIN["port"]) == [*peers, operator]
 
 
 async def test_the_status_reports_no_protection_that_the_brokers_do_not_have_yet(world):

@@ -161,6 +161,22 @@ async def test_a_listener_moves_to_another_user_whichever_is_reconciled_first(wo
     assert "no listener of" in world.message(LEGACY)
 
 
+async def test_a_new_user_waits_until_the_cluster_has_applied_the_edit_that_names_it(world):
+    await apply_legacy(world)
+    await apply_legacy(world, name="other")
+    other = LEGACY._replace(name="other")
+    *others, plain = world.get(CLUSTER)["spec"]["listeners"]
+    world.merge(CLUSTER, {"spec": {"listeners": [*others, plain | {"user": "other"}]}})
+    await world.settle(LEGACY, other)
+    assert not may_write(world)
+    assert "hasn't applied the cluster's latest spec" in world.message(other)
+    before = world.get(CLUSTER)
+    put_cluster(world, "other")
+    assert access_fields(before) != access_fields(world.get(CLUSTER)), "the User is woken"
+    await world.settle(other)
+    assert may_write(world)
+
+
 async def test_a_paused_user_keeps_its_listener_until_the_listener_is_removed(world):
     await apply_legacy(world)
     await apply_legacy(world, annotations=PAUSED)
@@ -354,6 +370,9 @@ async def test_tokens_end_when_the_user_gives_up_authentication(world):
     world.merge(CLUSTER, {"spec": {"listeners": listeners}, "status": {"listeners": served}})
     await apply_legacy(world, "ServiceAccount", serviceAccountName="app")
     assert "Token:legacy" in {acl.principal for acl in world.acls}
+    (support,) = world.status(CLUSTER)["conditions"]
+    applied = support | {"observedGeneration": world.get(CLUSTER)["metadata"]["generation"]}
+    world.merge(CLUSTER, {"status": {"conditions": [applied]}})
     assert await apply_legacy(world) == {}
     assert "Token:legacy" not in {acl.principal for acl in world.acls}
     assert "tokens" not in world.status(LEGACY)
