@@ -34,6 +34,7 @@ GROUPS = {
     "trio": ("chaos", "idempotence", "lost_disk", "lost_machine", "node_died", "quickstart", "rolling", "runbooks"),
     "solo": (),
     "disaster": ("disaster", "switchover"),
+    "move_in": ("move_in",),
     "identity": ("identity", "lost_namespace"),
     "controllers": ("controllers",),
     "zones": ("zones",),

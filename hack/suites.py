@@ -220,6 +220,13 @@ SUITES: Final = (
             "scenarios": _scenarios("test_switchover.py"),
         },
     ),
+    _in_parts(
+        "move-in",
+        {
+            "with-authorizer": _scenarios("test_move_in.py::test_clients_move_from_a_cluster_with_an_authorizer"),
+            "without-authorizer": _scenarios("test_move_in.py"),
+        },
+    ),
     Suite("contracts", tests=(*_integration("contracts/"), *_scenarios("test_contracts.py"))),
     Suite(
         "browse",
