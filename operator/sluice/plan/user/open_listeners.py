@@ -1,4 +1,4 @@
-"""Which User an open listener may act as, and the reasons that it allows nothing."""
+"""The User that an open listener may act as, and the reasons that it allows nothing."""
 
 from __future__ import annotations
 
