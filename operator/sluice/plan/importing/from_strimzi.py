@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from sluice.api.base import PAUSED_ANNOTATION
+from sluice.api.containers import OWN_PREFIX
 from sluice.api.objects import Body
 from sluice.api.topic import DEFAULT_PARTITIONS, DEFAULT_REPLICAS
 from sluice.api.user import AuthenticationType, Operation, PatternType, ResourceType
@@ -149,10 +150,16 @@ def convert_topics_and_users(
             continue
         if home is not None and home != draft.body["metadata"].get("namespace"):
             _refer_to(home, draft, is_allowed=old is not None)
-        if draft.body["kind"] == "Topic" and is_reserved(name_in_kafka(draft.body)):
-            conversion.skipped.append(f"{draft.called}: reserved for Kafka or Sluice")
-        else:
+        name = name_in_kafka(draft.body)
+        if draft.body["kind"] != "Topic" or not is_reserved(name):
             drafts.append(draft)
+        elif old is not None and name.startswith(OWN_PREFIX):
+            conversion.stops.append(
+                f"{draft.called}: topic {name} gets no Topic, and its clients may lose access, because names that"
+                f" start with {OWN_PREFIX} are reserved for Sluice. First move them to a topic with another name"
+            )
+        else:
+            conversion.skipped.append(f"{draft.called}: reserved for Kafka or Sluice")
     noted: dict[str, list[str]] = {}
     for draft in _drop_duplicates(drafts, conversion):
         conversion.left_out += [f"{draft.called}: {line}" for line in draft.left_out]

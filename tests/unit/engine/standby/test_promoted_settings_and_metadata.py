@@ -1,13 +1,24 @@
 """A promoted standby has the metadata of Kafka Streams and the primary's defaults, or says what it doesn't have."""
 
+from unittest.mock import patch
+
 import pytest
 
 from sluice.plan.standby.handover import PrimaryReport
 from tests.simulation.kafka import NewRecord
 from tests.simulation.kafka.groups import Commit
+from tests.simulation.kafka.settings import STRING, TOPIC_SETTINGS, Setting
 from tests.support.commit_metadata import commit_of_streams, read_metadata
 from tests.unit.engine.restore.restores import advance, pass_time, read_records, story, write_old_points
-from tests.unit.engine.standby.standbys import change_handover, close_primary, follow, promote, start_standby
+from tests.unit.engine.standby.standbys import (
+    archive_primary,
+    change_handover,
+    check_copy,
+    close_primary,
+    follow,
+    promote,
+    start_standby,
+)
 from tests.unit.engine.world import CLUSTER
 
 DAY = 86_400
@@ -132,3 +143,24 @@ async def test_a_failover_after_an_outage_reports_the_records_that_outlived_thei
     await pass_time(world, outage)
     warnings = await fail_over(world)
     assert [warning.startswith(overdue) for warning in warnings] == ([True] if overdue else []), warnings
+
+
+@story
+async def test_a_setting_that_only_kafka_3_has_is_left_out_with_a_warning_and_the_switchover_completes(world):
+    as_kafka_3 = patch.dict(TOPIC_SETTINGS, {"message.format.version": Setting(STRING, "3.0-IV1")})
+    warning = "this Kafka cluster rejects message.format.version '2.8-IV1' for topic legacy"
+    primary = await start_standby(world)
+    with as_kafka_3:
+        primary.create_topic("legacy", 1, {"message.format.version": "2.8-IV1", "segment.ms": "3600000"})
+        primary.produce("legacy", 0, b"kept")
+        await archive_primary(world)
+    assert warning in (await advance(world, 3))["warnings"]
+    assert world.condition(CLUSTER) == ("True", "Following")
+    promote(world)
+    await advance(world, 2)
+    with as_kafka_3:
+        await close_primary(world)
+    result = await advance(world)
+    assert (result["phase"], result["warnings"]) == ("Completed", [warning])
+    assert world.kafka.topics["legacy"].config == {"segment.ms": "3600000"}
+    check_copy(world)

@@ -241,6 +241,38 @@ def test_each_default_of_sluices_that_clients_notice_is_replaced_by_strimzis() -
     assert all(key.startswith((*unnoticed, *same_as_kafkas)) for key in others)
 
 
+def test_a_topic_with_sluices_prefix_is_reported_first_and_one_of_kafkas_is_skipped() -> None:
+    gates = build_object("KafkaTopic", "gates", {"topicName": "sluice-gates"})
+    offsets = build_object("KafkaTopic", "offsets", {"topicName": "__consumer_offsets"})
+    result = convert(build_kafka(), build_pool(), gates, offsets)
+    assert has_line(result.stops, "KafkaTopic gates: topic sluice-gates", "another name")
+    assert result.skipped == ["KafkaTopic offsets: reserved for Kafka or Sluice"]
+    assert not any(body["kind"] == "Topic" for body in result.manifests)
+
+
+@pytest.mark.parametrize(
+    ("field", "texts"),
+    [
+        ("clientsCa", ("Secret library-clients-ca has", "remove keys.clientsCa", "ca.crt in Secret main-clients-ca")),
+        ("clusterCa", ("Secret library-cluster-ca has", "remove keys.ca,")),
+    ],
+)
+def test_a_ca_whose_key_strimzi_may_not_have_is_reported_first(field: str, texts: tuple[str, ...]) -> None:
+    provided = {field: {"generateCertificateAuthority": False}}
+    result = convert(build_kafka(beside=provided), build_pool())
+    assert has_line(result.stops, f"spec.{field}.generateCertificateAuthority", *texts)
+    assert not convert(build_kafka(beside=provided, listeners=[PLAIN]), build_pool()).stops
+    assert not convert(build_kafka(beside={field: {"generateCertificateAuthority": True}}), build_pool()).stops
+
+
+def test_a_cluster_that_deletes_no_topics_is_told_that_a_standby_has_to() -> None:
+    result = convert(build_kafka(config={"delete.topic.enable": False}), build_pool())
+    assert find_spec(result)["config"]["delete.topic.enable"] == "false"
+    assert has_line(result.precautions, "delete.topic.enable=false", "after the switchover")
+    allowing = convert(build_kafka(config={"delete.topic.enable": True}), build_pool())
+    assert not has_line(allowing.precautions, "delete.topic.enable")
+
+
 def test_topics_get_the_old_brokers_defaults() -> None:
     topic = build_object("KafkaTopic", "loans", {})
     result = convert(build_kafka(config={"num.partitions": 8}), build_pool(), topic)
@@ -309,6 +341,7 @@ def test_several_disks_become_one_of_their_total_size() -> None:
     result = convert(build_kafka(), build_pool(storage={"type": "jbod", "volumes": volumes}))
     assert find_spec(result)["nodePools"][0]["storage"] == {"size": "1064Gi"}
     assert find_spec(result)["deletionPolicy"] == "Delete"
+    assert has_line(result.notes, "volumes.0.deleteClaim", "volumes.1.deleteClaim", "deletionPolicy: Delete")
 
 
 def test_volumes_are_kept_if_any_of_them_was() -> None:

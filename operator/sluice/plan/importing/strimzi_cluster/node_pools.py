@@ -212,6 +212,12 @@ def _convert_deletion(old_pools: Sequence[_OldPool], report: FieldReport) -> str
     claims = [volume for old in old_pools for volume in _list_volumes(old) if volume.peek("type") != "ephemeral"]
     deleted = [claim for claim in claims if claim.take_flag("deleteClaim", default=False)]
     if deleted and deleted == claims:
+        difference = (
+            "converted to deletionPolicy: Delete, so deleting the MessagingCluster also deletes its volumes and"
+            " credentials. To keep them, remove deletionPolicy"
+        )
+        for claim in deleted:
+            report.add(FieldOutcome.DIFFERENT, claim, "deleteClaim", difference)
         return "Delete"
     for claim in deleted:
         advice = "Sluice keeps all volumes of a cluster or none. To delete them all with it, set deletionPolicy: Delete"

@@ -8,6 +8,7 @@ from typing import Any, Final
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION
 from sluice.api.objects import Body
 from sluice.manifests import labels
+from sluice.manifests.names import clients_ca_secret
 from sluice.plan.importing.conversion import Conversion, object_names
 from sluice.plan.importing.from_strimzi import (
     CLUSTER_LABELS,
@@ -33,11 +34,12 @@ from sluice.plan.importing.strimzi_cluster.settings import (
     may_be_before_kafka_4,
 )
 from sluice.plan.importing.strimzi_cluster.unread_fields import report_unread_fields
-from sluice.plan.importing.strimzi_fields import StrimziFields, UnconvertibleError
+from sluice.plan.importing.strimzi_fields import StrimziFields, UnconvertibleError, format_setting
 from sluice.plan.text import join_some, name_items
 
 _COLLIDING_SUFFIXES: Final = ("", "-cluster", "-clients", "-kafka")
 """A cluster whose name is the Kafka's with one of these suffixes would need the name of a Secret or Service of it."""
+_GENERATES_CA: Final = "generateCertificateAuthority"
 
 
 def convert_repository(
@@ -162,8 +164,15 @@ def _build_spec(
     keys = {}
     if listeners.needs_cluster_ca:
         keys["ca"] = _refer_to_ca(f"{old_name}-cluster-ca")
+        remedy = "remove keys.ca, and give each listener with TLS a certificate that its clients trust"
+        _report_provided_ca(spec, "clusterCa", keys["ca"], remedy, report)
     if listeners.needs_clients_ca:
         keys["clientsCa"] = _refer_to_ca(f"{old_name}-clients-ca")
+        remedy = (
+            "remove keys.clientsCa. When the new cluster runs, append the certificate of the CA that signs your"
+            f" clients' certificates to ca.crt in Secret {clients_ca_secret(cluster)}"
+        )
+        _report_provided_ca(spec, "clientsCa", keys["clientsCa"], remedy, report)
     fields = {
         "version": convert_version(kafka, report),
         **nodes,
@@ -187,6 +196,20 @@ def _copy_plainly(part: Any) -> Any:
 def _refer_to_ca(secret: str) -> dict[str, Any]:
     """Strimzi keeps a CA's private key and its certificate in two Secrets."""
     return {"secretName": secret, "caSecretRef": {"name": f"{secret}-cert", "key": "ca.crt"}}
+
+
+def _report_provided_ca(
+    spec: StrimziFields, field: str, source: Mapping[str, Any], remedy: str, report: FieldReport
+) -> None:
+    """Report a CA that Strimzi didn't generate. Strimzi accepts a dummy key for a CA with which it signs nothing."""
+    settings = spec.peek(field)
+    if isinstance(settings, Mapping) and format_setting(settings.get(_GENERATES_CA)) == "false":
+        advice = (
+            f"Sluice signs with this CA, so the new cluster starts only if Secret {source['secretName']} has the CA's"
+            f" real private key, and Secret {source['caSecretRef']['name']} has its chain up to the root CA. If you"
+            f" can't provide both, {remedy}"
+        )
+        report.add_path(FieldOutcome.STOPS_CLIENTS, spec.owner, f"{spec.locate(field)}.{_GENERATES_CA}", advice)
 
 
 def _avoid_old_secrets(conversion: Conversion, old: OldCluster) -> None:

@@ -69,6 +69,11 @@ def convert_config(root: StrimziFields, brokers: int, report: FieldReport) -> di
             config = dict.fromkeys(_SUCCESSORS[key], fields.require_text(key)) | config
         else:
             config[key] = fields.take_text(key) or ""
+    if config.get("delete.topic.enable", "").lower() == "false":
+        report.conversion.precautions.append(
+            "config has delete.topic.enable=false, but a standby has to delete a topic to copy it again. Set it to true"
+            " before you apply the manifests, and back to false after the switchover"
+        )
     minimum = config.get("min.insync.replicas", "1")
     if minimum != "1" and "default.replication.factor" not in config:
         config["default.replication.factor"] = minimum
