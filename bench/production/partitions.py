@@ -40,8 +40,8 @@ from tests.support.processes import free_port
 
 NAMESPACE: Final = "bench"
 CLUSTER: Final = "demo"
-SECONDS: Final = 150
-"""Long enough for the operator's work of each minute to happen twice."""
+SECONDS: Final = 240
+"""Long enough for a sample of the partitions' traffic, which the operator takes every 200 seconds at this size."""
 TOPIC_OBJECTS: Final = 500
 SCRAPE_SECONDS: Final = 15
 _LEAST_RECONCILIATIONS: Final = 3
