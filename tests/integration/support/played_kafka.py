@@ -117,7 +117,7 @@ class PlayedKafka:
     async def list_reassignments(self) -> dict[TopicPartition, Reassignment]:
         return dict(self.moving)
 
-    async def describe_broker_defaults(self) -> dict[str, ConfigValue]:
+    async def describe_broker_defaults(self, *, node: int | None = None) -> dict[str, ConfigValue]:
         return dict(self.defaults)
 
     async def describe_broker_configs(self, brokers: Iterable[int]) -> dict[int, dict[str, ConfigValue]]:

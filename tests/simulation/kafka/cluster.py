@@ -55,6 +55,7 @@ class Broker:
         properties: the file that it started with; None if it shares the cluster's ``static_config``.
         is_cordoned: what its last heartbeat said. A change of its settings doesn't reach a broker that is down.
         stuck_with: the settings that it goes on using while it can't apply the stored ones.
+        earlier_defaults: the dynamic defaults that it still has, if it hasn't heard of their latest change yet.
         knows_open_listeners: whether it runs Sluice's classes for listeners without authentication.
     """
 
@@ -74,6 +75,7 @@ class Broker:
     """The partitions that it got while it was down. It has no folders for them yet."""
     properties: dict[str, str] | None = None
     stuck_with: dict[str, str] | None = None
+    earlier_defaults: dict[str, str] | None = None
     is_cordoned: bool = False
     knows_open_listeners: bool = False
     started: float = 0.0
@@ -240,9 +242,16 @@ class Kafka(
     def list_in_effect(self, node):
         """The settings that a broker uses in place of Kafka's defaults."""
         broker = self.brokers[node]
-        return (
-            self._merge(broker, self.default_config, broker.config) if broker.stuck_with is None else broker.stuck_with
-        )
+        if broker.stuck_with is not None:
+            return broker.stuck_with
+        return self._merge(broker, self.list_known_defaults(node), broker.config)
+
+    def list_known_defaults(self, node):
+        """The dynamic defaults of all brokers, as far as this broker has heard of them."""
+        broker = self.brokers.get(node)
+        if broker is None or broker.earlier_defaults is None:
+            return self.default_config
+        return broker.earlier_defaults
 
     def find_topic_default(self, key, node=None):
         """The value of a topic's setting where the topic has none, and its source. ``node`` is the broker asked."""
@@ -266,7 +275,7 @@ class Kafka(
         config = self.default_config if node is None else self.brokers[node].config
         before, after = dict(config), settings.validate_broker_config(change_config(config, changes))
         if (broker := self.brokers.get(validator)) is not None:
-            layers = (after, broker.config) if node is None else (self.default_config, after)
+            layers = (after, broker.config) if node is None else (self.list_known_defaults(validator), after)
             if fault := settings.find_thread_fault(self.list_in_effect(validator), self._merge(broker, *layers)):
                 raise RefusalError("INVALID_REQUEST", fault)
         if after != before and not validate_only:
@@ -291,7 +300,7 @@ class Kafka(
 
     def _apply_stored_settings(self, broker, in_effect):
         """A broker applies all stored settings, or none."""
-        stored = self._merge(broker, self.default_config, broker.config)
+        stored = self._merge(broker, self.list_known_defaults(broker.id), broker.config)
         broker.stuck_with = in_effect if settings.find_thread_fault(in_effect, stored) else None
         self._send_heartbeat(broker)
 

@@ -106,7 +106,7 @@ async def _set_thread_counts(
             return settings, problems
         try:
             for broker, changes in step.brokers.items():
-                await admin.alter_broker_configs(changes, broker=broker)
+                await _change_own_counts(admin, broker, changes, settings.defaults)
             if step.defaults:
                 await admin.alter_broker_configs(step.defaults)
         except KafkaRefusedError as error:
@@ -119,6 +119,21 @@ async def _set_thread_counts(
         "because Kafka can at most double or halve a count at a time"
     )
     return settings, [*problems, Problem(Reason.SETTINGS_NOT_IN_EFFECT, message, waiting=True)]
+
+
+async def _change_own_counts(
+    admin: KafkaAdmin, broker: int, changes: Mapping[str, str | None], defaults: Mapping[str, ConfigValue]
+) -> None:
+    """Set or remove the thread counts of one broker. A removal is left to a later step if the broker is late.
+
+    A broker that hasn't heard of the new ``defaults`` yet would refuse to fall back to the earlier ones.
+    """
+    removed = [key for key, value in changes.items() if value is None]
+    if removed:
+        known = await admin.describe_broker_defaults(node=broker)
+        if any(known.get(key) != defaults.get(key) for key in removed):
+            return
+    await admin.alter_broker_configs(changes, broker=broker)
 
 
 def _report_dropped_defaults(context: Context, cluster: Cluster, settings: BrokerSettings) -> None:

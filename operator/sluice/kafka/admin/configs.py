@@ -133,10 +133,10 @@ class ConfigAdmin(RequestChannel):
         if (error := results[group]) is not None:
             raise error
 
-    async def describe_broker_defaults(self) -> dict[str, ConfigValue]:
-        """Dynamic configuration that is set as default of all brokers."""
+    async def describe_broker_defaults(self, *, node: int | None = None) -> dict[str, ConfigValue]:
+        """Dynamic configuration that is set as default of all brokers, as broker ``node`` or any broker knows it."""
         request = describe_configs_request([(BROKER, ALL_BROKERS, None)])
-        response = await self.read(request, "configuration of all brokers")
+        response = await self.read(request, "configuration of all brokers", node=node)
         values: dict[str, ConfigValue] = {}
         for result in response.results:
             check_error_code(result.error_code, "configuration of all brokers", result.error_message)

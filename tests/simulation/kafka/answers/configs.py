@@ -56,10 +56,11 @@ def _describe_group(kafka, name, keys):
     ]
 
 
-def _describe_broker(kafka, name, keys):
+def _describe_broker(kafka, name, keys, node):
     """A broker reports the values that it uses, but the source of the stored ones, also if it has ignored those."""
     known = settings.BROKER_SETTINGS
-    values, layers = kafka.default_config, {settings.OF_ALL_BROKERS: kafka.default_config}
+    values = kafka.list_known_defaults(node)
+    layers = {settings.OF_ALL_BROKERS: values}
     if name:
         broker = kafka.brokers[int(name)]
         values = {key: known[key].default for key in keys or known if key in known} | kafka.list_in_effect(broker.id)
@@ -87,7 +88,7 @@ def describe_configs(kafka, request, call):
             _require(call, "DescribeConfigs", resource)
             describe = {
                 _TOPIC: partial(_describe_topic, node=call.node),
-                _BROKER: _describe_broker,
+                _BROKER: partial(_describe_broker, node=call.node),
                 _GROUP: _describe_group,
             }[kind]
             reply.configs = describe(kafka, name, resource.configuration_keys)

@@ -115,6 +115,21 @@ async def test_thread_counts_far_from_kafkas_defaults_are_reached_and_left_again
     assert not world.events
 
 
+async def test_a_broker_keeps_its_own_thread_counts_until_it_has_heard_of_the_new_defaults(world: World) -> None:
+    late = world.kafka.brokers[2]
+    late.earlier_defaults = {}
+    counts = {"num.replica.fetchers": "4"}
+    result = await apply_config(world, counts)
+    assert world.kafka.default_config["num.replica.fetchers"] == "4"
+    assert [problem.message for problem in result.problems if problem.reason == "KafkaRefused"] == []
+    assert [broker.config for broker in world.kafka.brokers.values()] == [{}, {}, counts]
+
+    late.earlier_defaults = None
+    assert not (await apply_config(world, counts)).problems
+    assert read_in_effect(world, counts) == [counts] * 3
+    assert late.config == {}
+
+
 async def test_a_broker_that_has_dropped_the_defaults_is_repaired_and_the_others_are_left_alone(world: World) -> None:
     await apply_config(world, TUNED)
     world.kafka.boot_broker_settings(2, {}, new_disk=True)
