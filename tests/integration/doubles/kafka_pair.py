@@ -57,7 +57,7 @@ class Pair:
     def _compare(self, title, double, real):
         self.last_answer = real
         self.history.append(f"{title}: {real}"[:300])
-        assert double == real, "\n".join(self.history[-30:])
+        assert double == real, "\n".join([f"the answers differ: {title}", *self.history[-30:]])
 
     async def _await_mark(self):
         admin, mark = self._real.admin, str(next(self._marks))

@@ -10,7 +10,6 @@ from kafka.protocol.metadata import CoordinatorType
 from kafka.record import MemoryRecords
 
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.configs import ALL_BROKERS, BROKER, describe_configs_request
 from sluice.kafka.errors import KafkaUnreachableError, code_name
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from tests.integration.support.waiting import eventually
@@ -85,14 +84,6 @@ async def delete_offset(admin, group, topic):
     topics = [make(name=topic, partitions=[make.OffsetDeleteRequestPartition(partition_index=0)])]
     answer = await admin.write(OffsetDeleteRequest(group_id=group, topics=topics), "an offset")
     return answer.error_code, [partition.error_code for one in answer.topics for partition in one.partitions]
-
-
-async def read_stored_defaults(admin, node):
-    """The defaults of all brokers, as one broker reports them."""
-    (result,) = (
-        await admin.read(describe_configs_request([(BROKER, ALL_BROKERS, None)]), "defaults", node=node)
-    ).results
-    return {config.name: config.value for config in result.configs}
 
 
 async def read_log(admin, topic):

@@ -34,6 +34,8 @@ LAGGING, MOVED, SHRUNK, INELIGIBLE, UNCLEAN, PREFERRING = (
     TopicPartition(name, 0) for name in ("lagging", "moved", "shrunk", "ineligible", "unclean", "preferring")
 )
 THROTTLED = "follower.replication.throttled.replicas"
+SIDES = ("leader", "follower")
+"""Both sides are throttled, because a follower that starts may fetch before it has applied its own throttle."""
 BATCHES = 30
 """A throttled follower still gets one batch in about ten seconds, so it needs five minutes for these."""
 
@@ -102,6 +104,12 @@ async def count_racks(clients):
     return [len({racks[node] for node in one.replicas}) for topic in topics.values() for one in topic.partitions]
 
 
+async def throttle_replicas(clients, replicas):
+    """Throttle these replicas of the two topics that broker 2 has to copy. None removes the throttle."""
+    settings = {f"{side}.replication.throttled.replicas": replicas for side in SIDES}
+    return await clients.admin.alter_topic_configs({LAGGING.topic: settings, MOVED.topic: settings})
+
+
 async def produce(pair, place, batches):
     """Write batches of one record each. In the double, broker 2 is told that it lacks them."""
     partition = pair.double.find_partition(*place)
@@ -145,9 +153,9 @@ async def change_replicas_of_the_stopped_broker(pair):
     await pair.write("elect a stopped broker", lambda c: c.admin.elect_preferred([PREFERRING]))
     await pair.read("the move is cancelled, and the leader stays", describe_partitions)
     await pair.write("delete", lambda c: c.admin.delete_topics([PREFERRING.topic]))
-    throttles = {name: {THROTTLED: "*"} for name in ("lagging", "moved")}
-    await pair.write("throttle", lambda c: c.admin.alter_topic_configs(throttles))
-    await pair.write("rate", lambda c: c.admin.alter_broker_configs({"follower.replication.throttled.rate": "1"}))
+    await pair.write("throttle", lambda c: throttle_replicas(c, "*"))
+    rates = {f"{side}.replication.throttled.rate": "1" for side in SIDES}
+    await pair.write("rate", lambda c: c.admin.alter_broker_configs(rates))
 
 
 async def lose_the_quorum(cluster, pair):
@@ -192,8 +200,7 @@ async def return_with_old_logs(cluster, pair):
 
     await pair.write("place", lambda c: requests.create_topic(c.admin, "spread", 6, replicas=2))
     await pair.read("new partitions are on both racks", count_racks)
-    free = {name: {THROTTLED: None} for name in ("lagging", "moved")}
-    await pair.write("free", lambda c: c.admin.alter_topic_configs(free))
+    await pair.write("free", lambda c: throttle_replicas(c, None))
     pair.double.catch_up(2)
     pair.double.finish_reassignments()
     await pair.read("the follower has caught up, and the move has ended", describe_partitions)
@@ -219,7 +226,7 @@ async def return_with_too_few_threads(cluster, pair):
     pair.double.boot_broker_settings(1, {})
     await pair.read("a broker ignores the defaults", lambda c: read_values(c, 1))
     assert pair.last_answer[0]["shrunk"][MIN_ISR].value == "1"
-    await pair.read("it knows the stored ones all the same", lambda c: requests.read_stored_defaults(c.admin, 1))
+    await pair.read("it knows the stored ones all the same", lambda c: c.admin.describe_broker_defaults(node=1))
     await pair.write("it can't be cordoned", cordon)
     assert pair.last_answer == "INVALID_REQUEST"
     await pair.write("repair", lambda c: c.admin.alter_broker_configs({"num.replica.fetchers": "2"}, broker=1))
