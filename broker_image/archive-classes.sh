@@ -47,6 +47,8 @@ ssl.client.auth=required
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:CN=node
 log.dirs=$work/$1/data
+# The default is one block of 128 MiB, which doesn't always fit into this small heap.
+log.cleaner.dedupe.buffer.size=4194304
 group.initial.rebalance.delay.ms=0
 initial.broker.registration.timeout.ms=600000
 offsets.topic.num.partitions=4
