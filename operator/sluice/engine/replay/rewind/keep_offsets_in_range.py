@@ -14,7 +14,7 @@ from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
 from sluice.engine.group.start_positions import ACTIVE
 from sluice.engine.replay.identity import publish_replay_event
-from sluice.engine.replay.rewind.steps import explain_foreign_group, list_declared_topics
+from sluice.engine.replay.rewind.group_claims import explain_foreign_group, list_declared_topics
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.tenants import find_tenant_error

@@ -7,10 +7,9 @@ metadata shows that the commit happened, so the next operator can continue after
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from difflib import get_close_matches
 from typing import Final
 from weakref import WeakValueDictionary
 
@@ -20,13 +19,14 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, ReplayPhase, Wanted
 from sluice.api.replay_rewind import Rewind, RewindStatus
 from sluice.engine.group.next_record import find_next_record
-from sluice.engine.group.start_by_time import starts_by_time
 from sluice.engine.group.start_positions import ACTIVE
 from sluice.engine.replay.approval import check_approvals, count_needed_approvals
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.identity import ledger_key_of
 from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.rewind.earlier_runs import explain_previous_goal, explain_restored_rewind, read_own_entries
+from sluice.engine.replay.rewind.group_claims import describe_mistaken_name, explain_foreign_group, list_declared_topics
+from sluice.engine.replay.rewind.observation import observe_for_undo, observe_rewind
 from sluice.engine.replay.rewind.state_stores import has_changelogs
 from sluice.engine.replay.rewind.waiting import MemberWaits
 from sluice.engine.replay.suspend_resume_cancel import report_requests
@@ -47,22 +47,16 @@ from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.group.snapshot_choice import NoSnapshot
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.ownership import find_owners
 from sluice.plan.replay.ledger_key import hash_rewind
 from sluice.plan.replay.planning.delivery import explain_missing_confirmation
-from sluice.plan.replay.planning.plan_input import milliseconds
 from sluice.plan.replay.rewind import advance_approval, new_group_offsets
 from sluice.plan.replay.rewind.descriptions import find_only_skip
 from sluice.plan.replay.rewind.new_group_offsets import (
-    PartitionBounds,
     RewindInput,
     RewindPlan,
     RewindPlanResult,
-    Topics,
     describe_busy_group,
-    partition_exists,
     rewind_partitions,
-    untouched_partitions,
 )
 from sluice.plan.replay.rewind.plan_status import describe_rewind, rewind_status
 from sluice.plan.replay.rewind.rewind_warnings import warn_of_active_group
@@ -84,7 +78,6 @@ from sluice.plan.times import format_time
 from sluice.plan.warning_codes import ReplayWarning
 
 _PLANNED: Final = (ReplayPhase.PLANNED, ReplayPhase.AWAITING_APPROVAL)
-_CLAIMS: Final = "ConsumerGroup"
 
 
 @dataclass(frozen=True)
@@ -553,119 +546,3 @@ def _find_current_plan(entry: RewindEntry | None, state: RewindState, observed: 
         return None
     right = new_group_offsets.is_plan_current(entry.plan, observed.positions, observed.bounds, observed.topics)
     return entry.plan if right else None
-
-
-def explain_foreign_group(context: Context, job: ReplayJob) -> str | None:
-    """The reason to refuse moving a group that a ConsumerGroup of another namespace claims, or None.
-
-    Any namespace that the cluster allows may move an unclaimed group, just as it may claim it with a ConsumerGroup.
-    """
-    cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
-    group = job.spec.rewind.group
-    bodies = context.index.of_cluster(cluster.key, _CLAIMS)
-    staying = [body for body in bodies if "deletionTimestamp" not in body["metadata"]]
-    owner = find_owners(staying, cluster).get(group)
-    if owner is None or owner.namespace == job.namespace:
-        return None
-    return f"group {group} belongs to {owner}, so only a ReplayJob in namespace {owner.namespace} may move its offsets"
-
-
-def list_declared_topics(context: Context, job: ReplayJob) -> set[str]:
-    """The topics that the ConsumerGroup of a Rewind's group lists."""
-    cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
-    bodies = context.index.claiming(cluster.key, _CLAIMS, [job.spec.rewind.group])
-    own = [body for body in bodies if body["metadata"]["namespace"] == job.namespace]
-    return {name for body in own for name in body["spec"].get("topics") or ()}
-
-
-def describe_mistaken_name(context: Context, job: ReplayJob) -> str:
-    """A sentence with the id of the namespace's ConsumerGroup that a Rewind may mean; otherwise empty."""
-    name = job.spec.rewind.group
-    cluster = cluster_key(job.spec.cluster_ref, job.namespace)
-    ids_by_name = {}
-    for body in context.index.of_cluster(cluster, _CLAIMS):
-        if body["metadata"]["namespace"] == job.namespace:
-            own_name = body["metadata"]["name"]
-            ids_by_name[own_name] = body["spec"].get("groupId", own_name)
-    if name in ids_by_name.values():
-        return ""
-    if name in ids_by_name:
-        id_ = ids_by_name[name]
-        return f". ConsumerGroup {name} has the groupId {id_}, and a Rewind needs that id instead of the object's name"
-    ids_by_spelling = ids_by_name | {id_: id_ for id_ in ids_by_name.values()}
-    similar = get_close_matches(name, sorted(ids_by_spelling), n=1, cutoff=0.7)
-    return f". Did you mean group {ids_by_spelling[similar[0]]}?" if similar else ""
-
-
-async def observe_rewind(
-    admin: KafkaAdmin,
-    rewind: Rewind,
-    found: MarkedPositions,
-    snapshot: Snapshot | None,
-    declared: Iterable[str] = (),
-    *,
-    times: bool = True,
-) -> RewindInput:
-    """Observe a group and the partitions that a Rewind concerns. ``found`` has the group's present offsets.
-
-    Without ``times``, the Rewind's target time isn't looked up, which reads no records and suffices for a check.
-
-    Raise `KafkaRefusedError` if Sluice may not describe a topic that the Rewind lists. If it lists none, the
-    ConsumerGroup's ``declared`` topics are checked, because Kafka silently leaves such a topic out of a group's
-    offsets.
-    """
-    positions = found.positions
-    names = {place.topic for place in positions}
-    if snapshot:
-        names |= {place.topic for place in snapshot.positions}
-
-    def places(topics: Topics) -> Sequence[TopicPartition]:
-        untouched = untouched_partitions(rewind, positions, snapshot, topics)
-        return [*rewind_partitions(rewind, positions, snapshot, topics), *untouched]
-
-    time_ms = None if rewind.to.time is None or not times else milliseconds(rewind.to.time)
-    named = names | ({topic.topic for topic in rewind.topics} or set(declared))
-    return await _observe(admin, rewind.group, found, named, places, time_ms, snapshot)
-
-
-async def observe_for_undo(admin: KafkaAdmin, done: RewindPlan, found: MarkedPositions) -> RewindInput:
-    """Observe the group, and the partitions that the Rewind ``done`` has moved, in order to plan its undo."""
-
-    def places(topics: Topics) -> Sequence[TopicPartition]:
-        return [move.place for move in done.moved if partition_exists(move.place, topics)]
-
-    return await _observe(admin, done.group, found, done.topic_ids, places, None, None)
-
-
-async def _observe(
-    admin: KafkaAdmin,
-    name: str,
-    found: MarkedPositions,
-    names: Iterable[str],
-    places: Callable[[Topics], Sequence[TopicPartition]],
-    time_ms: int | None,
-    snapshot: Snapshot | None,
-) -> RewindInput:
-    """Read the members of the group ``name``, and the offset bounds of its partitions in the topics ``names``.
-
-    ``places`` selects the partitions once the topics are described. If ``time_ms`` is set, the offset for that time is
-    looked up too.
-    """
-    group = (await admin.describe_groups([name]))[name]
-    members, topics = await asyncio.gather(admin.group_members(group), admin.describe_topics(sorted(names)))
-    chosen = places(topics)
-    starts, latest = await asyncio.gather(admin.earliest_offsets(chosen, topics), admin.latest_offsets(chosen, topics))
-    ends = {place: latest[place] for place in chosen}
-    times = {} if time_ms is None else await starts_by_time(admin, time_ms, ends, topics)
-    # Read last, so that it is below the high watermark only if a transaction is open.
-    stable = await admin.stable_offsets(chosen, topics)
-    bounds = {
-        place: PartitionBounds(
-            start=starts[place],
-            stable=max(starts[place], stable[place]),
-            latest=max(latest[place], stable[place]),
-            at_time=times.get(place),
-        )
-        for place in chosen
-    }
-    return RewindInput(group, members, found.positions, topics, bounds, snapshot, metadata=found.metadata)

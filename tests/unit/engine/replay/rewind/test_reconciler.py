@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from sluice.api.objects import Key
+from sluice.engine.replay.rewind import observation
 from sluice.engine.replay.rewind import steps as engine
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal import ledger
@@ -212,13 +213,13 @@ async def test_its_patience_has_an_end(world: World) -> None:
 async def test_records_are_read_for_their_times_once_however_long_people_take_to_approve(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    looks, find = [], engine.starts_by_time
+    looks, find = [], observation.starts_by_time
 
     async def starts(admin: Any, since_ms: int, *rest: Any) -> Any:
         looks.append(since_ms)
         return await find(admin, since_ms, *rest)
 
-    monkeypatch.setattr(engine, "starts_by_time", starts)
+    monkeypatch.setattr(observation, "starts_by_time", starts)
     put_cluster(world, {}, replayPolicy={"approvals": 1})
     world.rewind.apply(to={"time": "2026-11-20T00:00:00Z"})
     await world.job.reconcile_until("AwaitingApproval")
