@@ -26,7 +26,9 @@ from tests.unit.cli.drawn_cluster_changes import draw_change, list_statuses
 from tests.unit.cli.manifest_changes import CHANGES, CLUSTER, NOON, TOPIC, make_list, make_manifest, start_replay
 
 
-async def test_the_same_manifests_get_the_same_verdicts(world: World, kubeconfig: Path, tmp_path: Path, capsys):
+async def test_check_and_the_api_server_accept_and_reject_the_same_manifests(
+    world: World, kubeconfig: Path, tmp_path: Path, capsys
+):
     chart, home = await asyncio.to_thread(Helm(binaries.helm(), tmp_path).render), world.namespace
     kubectl = [str(binaries.kubectl()), f"--kubeconfig={kubeconfig}", f"--cache-dir={tmp_path}", f"-n={home}"]
 

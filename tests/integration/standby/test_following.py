@@ -83,7 +83,9 @@ async def test_none_of_seven_consumed_records_is_repeated_although_no_more_arriv
     await regions.wait_for_group("seven", "seven", None)
 
 
-async def test_a_group_a_million_records_behind_is_exact_after_workers_and_operator_restart(regions: Regions) -> None:
+async def test_an_offset_a_million_records_behind_is_translated_exactly_after_workers_and_operator_restart(
+    regions: Regions,
+) -> None:
     primary, standby = regions.primary, regions.standby
     records = (clients.Write(None, b"%d" % number) for number in range(100, 1_002_000))
     await asyncio.to_thread(clients.produce, primary.super_user, "behind", records)
@@ -195,7 +197,9 @@ async def test_the_histories_of_a_topic_that_is_created_again_dont_mix(regions: 
     await regions.wait_for_copy("recreated", "the topic was created again")
 
 
-async def test_an_erased_key_leaves_by_compaction_and_a_deleted_topic_after_its_confirmation(regions: Regions) -> None:
+async def test_a_standby_compacts_an_erased_key_away_and_deletes_a_topic_only_after_a_confirmation(
+    regions: Regions,
+) -> None:
     primary, standby, admin = regions.primary.world, regions.standby, regions.standby.world.admin
     await regions.primary.create_topic("people", config={"cleanup.policy": "compact"})
     records = [clients.Write(b"ann", b"secret"), clients.Write(b"bob", b"kept")]

@@ -15,7 +15,7 @@ from tests.support.object_store import S3Server
 
 
 @pytest.mark.timeout(900)
-async def test_a_small_compacted_topic_does_not_keep_the_whole_map(
+async def test_the_offset_map_is_trimmed_although_a_small_compacted_topic_has_old_records(
     kubeconfig: Path, s3: S3Server, tmp_path: Path
 ) -> None:
     async with open_regions(kubeconfig, s3, tmp_path, external=True) as regions:
