@@ -70,8 +70,10 @@ class SavedOffsets:
             await self._admin.alter_group_offsets(group, lost, snapshot.metadata)
             return []
         ends = await self._admin.latest_offsets(to_end)
-        warnings = [] if ends == lost else [describe_start_at_end(group, to_end, None)]
-        for warning in warnings:
+        warnings = []
+        if ends != lost:
+            warning = describe_start_at_end(group, to_end, None)
             context.events.publish(window, "Warning", Reason.OFFSETS_LOST, warning)
+            warnings.append(warning)
         await self._admin.alter_group_offsets(group, ends, carry_metadata(snapshot.metadata, lost, ends))
         return warnings
