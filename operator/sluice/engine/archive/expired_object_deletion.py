@@ -18,6 +18,7 @@ from sluice.archive.errors import ArchiveKeyError, BucketRefusedError, DamagedAr
 from sluice.archive.expired_objects import delete_expired
 from sluice.archive.expired_packs import CleanedDay, PackDeletion
 from sluice.engine.archive.step_values import ArchiveScan
+from sluice.engine.runtime.reconciler import Context
 from sluice.plan.archive.expiry import EXPIRY_EVERY, add_days, find_keep_in_force, list_days
 from sluice.plan.archive.health import read_time
 from sluice.plan.times import format_ms, format_time
@@ -59,14 +60,9 @@ class _Wait:
 class DailyDeletions:
     """The deletions of all Archives. ``status.cleanedDays`` has what a restart must not repeat."""
 
-    def __init__(self) -> None:
-        self._deletions: dict[Key, _Deletion] = {}
-        self._waits: dict[Key, _Wait] = {}
-
-    def forget(self, key: Key) -> None:
-        """Drop what is remembered about an Archive."""
-        self._deletions.pop(key, None)
-        self._waits.pop(key, None)
+    def __init__(self, context: Context) -> None:
+        self._deletions: dict[Key, _Deletion] = context.index.make_cache("Archive")
+        self._waits: dict[Key, _Wait] = context.index.make_cache("Archive")
 
     async def advance(self, scan: ArchiveScan, expired_at: datetime) -> str:
         """Continue to delete the objects that expired at ``expired_at``, for a limited time.

@@ -24,7 +24,7 @@ from sluice.engine.runtime.archived_holds import read_archived_holds
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
+from sluice.engine.runtime.steps import ReportingStep, Reports, StepReport
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import ArchiveCommit
@@ -61,12 +61,8 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
 
     conditions = (ConditionType.EXPIRED_ON_TIME,)
 
-    def __init__(self) -> None:
-        self._deletions = DailyDeletions()
-
-    async def leave(self, key: Key, resource: Archive | None, why: DepartureReason, /) -> None:
-        """Drop what is remembered about an Archive."""
-        self._deletions.forget(key)
+    def __init__(self, context: Context) -> None:
+        self._deletions = DailyDeletions(context)
 
     async def run(self, scan: ArchiveScan, /) -> Reports:
         """Let records expire when that is due, continue their deletion, and report the ``ExpiredOnTime`` condition."""

@@ -119,7 +119,7 @@ class ArchiveReconciler:
             vault_root_key.destroy_dropped_keys,
             ErasedRecordsStep(),
             LeakedKeysStep(),
-            ExpiryStep(),
+            ExpiryStep(context),
             self._older_points,  # again, so that the status never offers a point that has just expired
             ReplacedObjectsStep(),
             follow_amendments,  # again, since the steps before may have added amendments

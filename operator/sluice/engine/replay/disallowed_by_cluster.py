@@ -67,12 +67,8 @@ class RefusedNamespaces:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._without_permissions: dict[Key, str] = {}
-        """UIDs of replays."""
-
-    def forget(self, key: Key) -> None:
-        """Drop what is remembered of a deleted replay."""
-        self._without_permissions.pop(key, None)
+        self._without_permissions: dict[Key, str] = context.index.make_cache("ReplayJob")
+        """The UIDs of the replays whose access has been revoked."""
 
     async def stop(self, job: ReplayJob) -> ClusterStop | None:
         """Revoke the workers' access for a replay that has begun and may no longer use a cluster.
@@ -87,7 +83,7 @@ class RefusedNamespaces:
         # A cluster that doesn't allow the namespace takes precedence over a tenant's restrictions.
         refused = refusals[0][1] if refusals else find_tenant_error(self._context, job)
         if refused is None or job.status.start_time is None:
-            self.forget(job.key)
+            self._without_permissions.pop(job.key, None)
             return None
 
         # The access is revoked only once for each ReplayJob. A failed attempt is repeated.

@@ -130,7 +130,6 @@ class ReplayJobReconciler:
     def _forget(self, key: Key) -> None:
         self._running.forget(key)
         self._running.forget_workers(key)
-        self._refused_namespaces.forget(key)
 
     async def _reconcile_open(self, job: ReplayJob) -> Outcome:
         """Stop the workers if they shouldn't run, which takes no Kafka. Then do what the ledger's state calls for."""

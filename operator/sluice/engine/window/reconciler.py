@@ -42,7 +42,7 @@ class DeletedTopicReconciler:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._saved_at: dict[str, datetime] = {}
+        self._saved_at: dict[Key, datetime] = context.index.make_cache(KIND)
 
     def lane(self, key: Key) -> str:
         """The queue lane: one for all windows of a cluster, so a topic is never both restored and deleted."""
@@ -69,7 +69,6 @@ class DeletedTopicReconciler:
             results |= await self._advance_originals(staying)
         if copies:
             results |= await self._mirror_originals(copies)
-        self._forget_removed_windows()
         return results
 
     async def _advance_originals(self, originals: Sequence[DeletedTopic]) -> Results:
@@ -83,11 +82,6 @@ class DeletedTopicReconciler:
             results |= await self._keep_minimum_retentions(without_window)
         results |= await self._ensure_copies(originals)  # after errors, too, which the copies show
         return results
-
-    def _forget_removed_windows(self) -> None:
-        """Drop the times at which group offsets were last saved for the DeletedTopics that no longer exist."""
-        existing_uids = {body["metadata"]["uid"] for body in self._context.index.list(KIND)}
-        self._saved_at = {uid: at for uid, at in self._saved_at.items() if uid in existing_uids}
 
     async def _finalize(self, going: Sequence[DeletedTopic]) -> Results:
         """Cancel the deletion windows of DeletedTopics that are being deleted, and remove their finalizers."""

@@ -51,7 +51,7 @@ _OFFSETS_EVERY: Final = timedelta(minutes=10)
 
 @dataclass(frozen=True)
 class WindowScan:
-    """Shared state of one reconciliation of a cluster's windows; ``saved_at``: when offsets were last saved, by UID."""
+    """Shared state of one reconciliation of a cluster's windows. ``saved_at`` is when each last saved its offsets."""
 
     context: Context
     cluster: Cluster
@@ -59,7 +59,7 @@ class WindowScan:
     topics: WindowTopics
     journal: WindowJournal
     overrides: Overrides
-    saved_at: dict[str, datetime]
+    saved_at: dict[Key, datetime]
     now: datetime
 
 
@@ -258,7 +258,7 @@ class WindowSteps:
         start, end = self._scan.topics.offsets(found)
         status = update_countdown(window, end, now, empty=start == end)
         until = status.until or now
-        saves_offsets = window.uid not in saved_at or now - saved_at[window.uid] >= _OFFSETS_EVERY
+        saves_offsets = window.key not in saved_at or now - saved_at[window.key] >= _OFFSETS_EVERY
         if saves_offsets:
             groups, _ = await self._journal.keep_offsets(window)  # a restore tries again, and names what is missing
             status = status.model_copy(update={"groups": groups})
@@ -280,7 +280,7 @@ class WindowSteps:
             if is_due:
                 return await self._delete_topic()
         if saves_offsets:
-            saved_at[window.uid] = now
+            saved_at[window.key] = now
         return Outcome(CHECK_SECONDS) if is_due else next_window_check(until, now)
 
     async def _restart(self, why: str) -> None:
