@@ -3,12 +3,14 @@
 import re
 
 from tests.simulation.subject import Subject, action
-from tests.simulation.subjects.applications.sites import LOGS, REPARTITION, TOPICS
+from tests.simulation.subjects.applications.sites import LOGS, PRICES, REPARTITION, TOPICS
 from tests.simulation.subjects.archives.storage import ARCHIVE
 
 _FALSE = "no gap is reported where nothing is missing"
 _REAL = "a real gap is reported"
 _LOSS = re.compile(r"never reached|didn't have all records|missing the offsets|\bgaps?\b")
+ARCHIVED_SECONDS = 25
+"""The archive writer has committed a record within this time, even while restore points are stalled."""
 
 
 class Gaps(Subject):
@@ -20,6 +22,7 @@ class Gaps(Subject):
         self._sites = self.simulation.sites
         self.real = set()
         self._missed_by = None
+        self._possible = set()
 
     @action(0.7, when=lambda gaps, topic: not gaps.real, topic=(LOGS, REPARTITION))
     def lose_record(self, topic):
@@ -39,6 +42,13 @@ class Gaps(Subject):
         self._sites.expect(_REAL, lambda: topic in self._read_report())
         workload.start()
 
+    def note_killed_writer(self):
+        """The prices are a month old, so Kafka may have deleted them while only the writer's memory had a copy."""
+        for one in self._sites.history.find(self._sites.primary.kafka, PRICES).written[0]:
+            may_be_uncommitted = self.simulation.now - one.record.appended < ARCHIVED_SECONDS
+            if one.cause == "retention" and may_be_uncommitted:
+                self._possible.add(PRICES)
+
     def check(self):
         if report := self._read_report():
             self._require_real(report)
@@ -54,7 +64,7 @@ class Gaps(Subject):
 
     def check_request(self, site):
         """Check a restore or a promotion that asks for a confirmation."""
-        if not self.real:
+        if not self.real and not self._possible:
             self.simulation.violate(_FALSE, site.restore)
 
     def _read_report(self):
@@ -62,5 +72,6 @@ class Gaps(Subject):
         return condition["message"] if condition.get("status") == "False" else ""
 
     def _require_real(self, report):
-        if not self.real or any(name in report for name in TOPICS.keys() - self.real):
+        with_gaps = self.real | self._possible
+        if not with_gaps or any(name in report for name in TOPICS.keys() - with_gaps):
             self.simulation.violate(_FALSE, report)

@@ -6,6 +6,7 @@ from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.applications import failovers
 from tests.simulation.subjects.applications.clients import store_row
 from tests.simulation.subjects.applications.comparison import RecoveryComparison
+from tests.simulation.subjects.applications.gaps import ARCHIVED_SECONDS
 from tests.simulation.subjects.applications.results import find_skipped_rows, find_wrong_counts
 from tests.simulation.subjects.applications.sites import BILLING_OBJECT
 from tests.simulation.subjects.applications.streams import name_click
@@ -18,8 +19,6 @@ _AFTER_ELECTION = "failover after an unclean election"
 _WAYS = ("restore", "failover", "switchover", "failover from a living primary", "restore", _REPLACED, _AFTER_ELECTION)
 _DELAYS = (0, 4, 13, 25, "purge")
 """Seconds of further work before the recovery, or the restore point that follows the next purge."""
-_ARCHIVED_SECONDS = 25
-"""The archive writer has committed a record within this time, even while restore points are stalled."""
 
 
 class ApplicationRecoveries(Subject):
@@ -108,7 +107,7 @@ class ApplicationRecoveries(Subject):
         logs = self._sites.primary.list_partitions()
         stable_ends = {log.place: log.stable_end for log in logs if log.leader is not None}
         simulation.wait(delay)
-        return stable_ends if delay >= _ARCHIVED_SECONDS and not simulation.outages.is_recent() else {}
+        return stable_ends if delay >= ARCHIVED_SECONDS and not simulation.outages.is_recent() else {}
 
     def _restore(self):
         sites = self._sites

@@ -82,6 +82,7 @@ class Troubles(Subject):
             case "writer":
                 self._has_stopped_writer = True
                 primary.stop_pods()
+                self.simulation.gaps.note_killed_writer()
             case "slow markers":
                 self._workload.counter.has_slow_markers = True
             case "coordinators":
