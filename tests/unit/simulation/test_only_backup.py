@@ -2,6 +2,7 @@
 
 import random
 from dataclasses import replace
+from itertools import groupby
 from unittest.mock import AsyncMock, patch
 
 import pytest
@@ -77,6 +78,18 @@ def test_locked_records_outlast_a_new_archive_object_with_a_shorter_keep_and_no_
         for day in (2, 3, 4, 5):
             simulation.days.live(traffic=day)
         assert simulation.points.offered[0].time > simulation.now - 2 * DAY
+
+
+def test_the_locked_objects_are_read_after_two_holds_have_left_two_ranges_of_commits_without_a_lock():
+    holds = {5: LEDGER, 6: LEDGER, 8: CUSTOMERS, 9: CUSTOMERS}
+    with story("ages", LOCKED) as simulation:
+        for day in range(1, 11):
+            if day in holds:
+                simulation.erasures.hold_or_release(holds[day])
+            simulation.days.live(traffic=day)
+        commits = sorted(item for item in simulation.archive.bucket.objects.items() if item[0].startswith("commits/"))
+        are_locked = (versions[0].locked_until / 1000 > simulation.now for _, versions in commits)
+        assert [is_locked for is_locked, _ in groupby(are_locked)] == [True, False, True, False, True]
 
 
 def test_a_backlog_is_archived_over_a_slow_link_and_during_slow_down():

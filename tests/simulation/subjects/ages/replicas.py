@@ -54,7 +54,10 @@ class IncompleteCopies(Subject):
             simulation.erasures.erase(name, customer)
 
     def compare(self):
-        """Read a bucket in which somebody has deleted all that has no lock, with the confirmation that it asks for."""
+        """Read a bucket in which somebody has deleted all that has no lock, with the confirmations that it asks for.
+
+        Lost commits are reported one range at a time, and the locks of past holds can leave several ranges.
+        """
         simulation, archive = self.simulation, self.simulation.archive
         if not archive.is_locked or simulation.losses.has_lost_any or archive.repository.catalog.first_commit == 1:
             return
@@ -68,8 +71,10 @@ class IncompleteCopies(Subject):
             return
         span = "--topic", ORDERS, "--partition", "0", "--from", str(due[0].record.offset)
         result, entries = archive.read(*span, bucket=locked)
-        if asked := _CONFIRMATION.search(result.stderr):
-            result, entries = archive.read(*span, "--allow-missing", asked[1], bucket=locked)
+        confirmations = []
+        while (asked := _CONFIRMATION.search(result.stderr)) and asked[1] not in confirmations:
+            confirmations += "--allow-missing", asked[1]
+            result, entries = archive.read(*span, *confirmations, bucket=locked)
         copied = simulation.traffic.identify("archive read", _PLACE, map(read_entry, entries))
         if lack := simulation.traffic.find_lack(due, copied):
             simulation.violate("the locked objects alone contain the records of keep", f"{lack}: {result.stderr}")
