@@ -11,6 +11,7 @@ from itertools import pairwise
 from tests.simulation.subjects.applications.clients import find_offset, read_number
 from tests.simulation.subjects.applications.sites import (
     BILLING,
+    CHANGELOG,
     CLICKS,
     COUNTER,
     CUSTOMERS,
@@ -39,6 +40,8 @@ _POINT_SECONDS = 1
 _LONGEST_COMMIT_SECONDS = 20
 _EARLIER_POINT_SECONDS = 30
 """Groups that have to go back get their offsets from at most so long before the transaction began."""
+_NEW_APPLICATION_SECONDS = 20
+"""The first restore point with a new group comes within this time, even if a purge spoils one."""
 
 
 class _Partition:
@@ -85,8 +88,9 @@ class RecoveryComparison:
         self._partitions.sort(key=lambda partition: partition.place)
         self.point_time = math.inf if is_exact else read_time(self._new.restore["pointTime"])
         self.complete_until = self.point_time
-        self.repeats_from = max(self.point_time, self._find_newest_state()) - _POINT_SECONDS
-        self.state_until = self.repeats_from + 3 * _POINT_SECONDS
+        ahead = self._list_state_ahead()
+        self.repeats_from = max(self.point_time, self._find_newest_state({*STATE_TOPICS} - ahead)) - _POINT_SECONDS
+        self.state_until = max(self.repeats_from + 3 * _POINT_SECONDS, self._find_newest_state(ahead))
         self.has_gone_back = False
         transactions = simulation.workload.transactions
         is_stuck = any(self._is_stuck(work, simulation.now) for work in transactions)
@@ -97,12 +101,31 @@ class RecoveryComparison:
         """Whether a commit's markers took longer than a restore point can wait for them."""
         return work.ended >= self.point_time and min(work.ended, now) - work.decided > _LONGEST_COMMIT_SECONDS
 
-    def _find_newest_state(self):
+    def _list_state_ahead(self):
+        """The topics whose state may be newer than the restore point, and so doesn't show that point's moment.
+
+        The manual: a standby recognizes an application's topics only after a restore point has its group. Until then,
+        it copies all their records, and a failover has to warn of that and list the topics as incomplete.
+        """
+        commits = [
+            time
+            for partition in self._partitions
+            for time, offset in partition.old.offsets.get((COUNTER, partition.place[1]), ())
+            if offset is not None
+        ]
+        if min(commits, default=0.0) < self.point_time - _NEW_APPLICATION_SECONDS:
+            return set()
+        result = self._new.restore
+        warnings = " ".join(warning for warning in result.get("warnings", ()) if "state that is newer" in warning)
+        incomplete = result.get("standby", {}).get("incomplete", ())
+        return {name for name in (REPARTITION, CHANGELOG) if name in incomplete and _mentions(warnings, name)}
+
+    def _find_newest_state(self, names):
         """The reported time alone can't excuse repeated work: state that was written later shows a later moment."""
         times = [
             one.record.appended
             for partition in self._partitions
-            if partition.place[0] in STATE_TOPICS
+            if partition.place[0] in names
             for number, one in partition.originals.items()
             if number in partition.copies
         ]
