@@ -63,6 +63,19 @@ def test_a_group_gets_the_offsets_that_a_deletion_window_has_saved_and_not_its_s
         assert not simulation.get_status(GROUP_KEYS["billing"]).get("notices")
 
 
+def test_a_saved_offset_whose_record_is_gone_is_committed_again_and_then_moved_up_with_a_warning():
+    with story("shared", 5) as simulation:  # with this seed, the two commits are less than 20 ms apart
+        simulation.groups.change(group="billing", to="from the start")
+        simulation.clients.consume(group="billing", left=1)
+        simulation.topics.change_retention(name=ORDERS, to="personal", confirms=True)
+        simulation.topics.delete(name=ORDERS, how="a long window")
+        read = len(simulation.kafka.journal)
+        simulation.faults.skip(time="15d")
+        changes = [change for change in simulation.kafka.journal[read:] if change.subject == ("billing", ORDERS, 0)]
+        assert [(change.before, change.after) for change in changes[:3]] == [(1, None), (None, 1), (1, 2)]
+        assert "PositionOutOfRange" in [notice.reason for notice in simulation.find_notices(GROUP_KEYS["billing"])]
+
+
 def test_a_deletion_window_doesnt_commit_the_expired_positions_of_a_replay():
     with story("shared", 0) as simulation:
         simulation.topics.change(name=ORDERS, to="at most once")

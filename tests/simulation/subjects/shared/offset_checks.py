@@ -115,13 +115,19 @@ class OffsetChecks(Subject):
                 self._check_deletion(change)
         else:
             time, loss = self._replaced.pop(place, (0, None))
-            if change.principal == OPERATOR_PRINCIPAL and change.time - time < _RACE_SECONDS:
+            is_race = change.time - time < _RACE_SECONDS and not self._moves_into_log(change)
+            if change.principal == OPERATOR_PRINCIPAL and is_race:
                 self._lost[place], change = loss, change._replace(before=None)
             if change.principal == OPERATOR_PRINCIPAL and place in self._lost:
                 self._replaced[place] = change.time, self._lost[place]
             previous, lost_at = self._lost.pop(place, (change.before, change.time))
             if change.principal == OPERATOR_PRINCIPAL and change.after != previous:
                 self._check_commit(change, previous, lost_at)
+
+    def _moves_into_log(self, change):
+        """Whether the commit moves an offset whose record is gone to the first record. That is a move of its own."""
+        first = max(self._starts.get(change.subject[1:], {0}))
+        return change.before is not None and change.before < change.after == first
 
     def _check_position(self, change):
         """A replay's positions vanish when it has ended, or when they expire."""
