@@ -328,8 +328,8 @@ class _OffsetCounter:
         wrong.
 
         They are if a sample has many records that the curves place too late. In a range with an ``open_end``, they also
-        are if the topic's latest timestamp belongs to a transaction marker long after the last record. Smaller problems
-        are added to ``notes``.
+        are if the topic's latest timestamp belongs to a transaction marker long after the last record, or if records
+        follow the last edge. Smaller problems are added to ``notes``.
         """
         latest = max(curves, key=lambda number: curves[number].points[-1][1])
         newest, newest_ms = curves[latest].points[-1]
@@ -343,6 +343,10 @@ class _OffsetCounter:
             self.notes.append("the topic has fewer records than offsets, because of transactions or compaction")
         last_record_ms = max(samples[-1].times_ms, default=newest_ms)
         if open_end and last_record_ms < newest_ms - max(DISORDER_MS, edges.step):
+            return True
+        # Kafka names no newest record if compaction has emptied the batch with the latest timestamp. The edges then
+        # end too early, which the lookup at the last one shows.
+        if open_end and any(curve.offset_at(edges[-1]) < curve.end for curve in curves.values()):
             return True
         worst = max(
             plan.misplaced_share(curves[probe[0]], at, edges) for probe, at in zip(probes, samples, strict=True)

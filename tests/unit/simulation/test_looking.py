@@ -115,6 +115,16 @@ def test_a_timeline_counts_no_deleted_record_although_kafka_names_it_as_the_newe
         assert [one.type for one in simulation.notices if one.source == "command"] == ["0"]
 
 
+def test_a_timeline_has_all_records_although_compaction_has_emptied_the_newest_batch():
+    with story("looking", 2046561) as simulation:
+        simulation.traffic.write(name="customers", age="late", end=None)
+        simulation.traffic.write(name="customers", age="now", end="commit")
+        simulation.traffic.write(name="customers", age="now", end="abort")
+        assert not any(one.find_newest() for one in simulation.kafka.topics["customers"].partitions)
+        simulation.counts.draw_timeline(name="customers")
+        assert [one.type for one in simulation.notices if one.source == "command"] == ["0"]
+
+
 @pytest.mark.parametrize("request_number", [5, 33])
 def test_a_timeline_follows_a_leader_that_moves(request_number):
     with story("looking", 1) as simulation:
