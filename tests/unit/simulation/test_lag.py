@@ -2,7 +2,7 @@
 
 from tests.simulation.history import story
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
-from tests.simulation.subjects.lag import ANALYTICS, GROUP, TRACKER
+from tests.simulation.subjects.lag import ANALYTICS, CLICKS, GROUP, TRACKER
 
 
 def test_nobody_is_slowed_for_consumers_that_work_off_a_quiet_partition_first():
@@ -13,6 +13,23 @@ def test_nobody_is_slowed_for_consumers_that_work_off_a_quiet_partition_first():
         simulation.consumers.start(name=ANALYTICS)
         simulation.lag.watch(time="7m")
         assert "while the group is catching up" in simulation.get_condition(GROUP, "Backpressure")["message"]
+        assert not [one for one in simulation.find_notices(TRACKER) if one.reason == "Slowed"]
+
+
+def test_nobody_is_slowed_for_consumers_that_have_just_worked_off_a_partition_up_to_an_open_transaction():
+    with story("lag", 1) as simulation:
+        simulation.lag.produce(partitions=(1,), timestamps="now", then=0)
+        simulation.lag.flood(records=900, watched="0s", then=20)
+        simulation.lag.produce(partitions=(0, 1), timestamps="now", then=0)
+        simulation.lag.begin_transaction(watched="0s")
+        simulation.lag.set_objective(limit="records", start="Earliest")
+        simulation.consumers.start(name=ANALYTICS)
+        flooded = simulation.kafka.find_partition(CLICKS, 0)
+        simulation.wait(550)
+        while simulation.consumers.get_offsets(ANALYTICS)[flooded.place] < flooded.stable_end:
+            simulation.wait(5)
+        # The other partition still has a few records before the transaction, so it isn't blocked yet.
+        simulation.consumers.pause(name=ANALYTICS, time="1m", then=90)
         assert not [one for one in simulation.find_notices(TRACKER) if one.reason == "Slowed"]
 
 

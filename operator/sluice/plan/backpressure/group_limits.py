@@ -304,13 +304,13 @@ class LagTrend:
 
         A pace is the rates at which records arrive and are consumed. It is measured over three windows, the shortest
         first. The lag is lasting if slowing has been useful for the time ``wait``, no replay causes the lag, and it
-        falls in no window.
+        falls in no window, whether or not the partitions that wait for a transaction are counted.
         """
         # Quiet partitions count for the pace: consumers may work those off first.
         readable = [place for place, lag in lags.items() if not lag.blocked]
         # The shorter windows tell of consumers that have come back during the waiting time.
-        measured = [self._progress.pace(readable, max(window, STEP)) for window in (STEP, wait / 3, wait)]
-        paces = [pace for pace in measured if pace]
+        windows = [max(window, STEP) for window in (STEP, wait / 3, wait)]
+        paces = self._measure_paces(readable, windows)
         if not paces:
             return state
         # For each window, the part of the arriving records that replays have written.
@@ -323,9 +323,15 @@ class LagTrend:
                     replays = share.replays
                     break
         has_waited = self._useful_since is not None and now - self._useful_since >= wait
-        lasting = has_waited and not replays and not any(pace.falling for pace in paces)
+        # The group may have spent the waiting time on a partition in which it has only now reached a transaction.
+        overall_paces = self._measure_paces(list(lags), windows) if len(readable) < len(lags) else []
+        lasting = has_waited and not replays and not any(pace.falling for pace in (*paces, *overall_paces))
         pace_without_replays = replay_shares[0].subtract_from(latest_pace)
         return replace(state, pace=pace_without_replays, lasting=lasting, replays=replays)
+
+    def _measure_paces(self, places: Sequence[TopicPartition], windows: Sequence[timedelta]) -> list[GroupRates]:
+        """The pace in these partitions over each window; empty without a partition."""
+        return [pace for window in windows if (pace := self._progress.pace(places, window))]
 
 
 def _is_near(objective: LagObjective, lags: Lags) -> bool:
