@@ -12,11 +12,11 @@ from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import BrowseError, KafkaSession, is_denied
 from sluice.browse.timeline_marks import MarkSources
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.offsets import LATEST, READ_COMMITTED, READ_UNCOMMITTED
+from sluice.kafka.admin.offsets import READ_COMMITTED, READ_UNCOMMITTED
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.record_times import TimeReader
-from sluice.kafka.time_lookup import EARLIEST, NEWEST
+from sluice.kafka.time_lookup import EARLIEST, LATEST, NEWEST
 from sluice.plan.browse import timeline as plan
 from sluice.plan.browse.missing_permission_notes import as_sentence
 from sluice.plan.browse.timeline import CountMethod, Curves, PartitionCurve, TopicTimeline

@@ -38,7 +38,8 @@ async def read_offsets_by_age(
     """
     partition_ends = {place: bounds for name in times_ms for place, bounds in ends[name].items()}
     times = {place: times_ms[place.topic] for place in partition_ends}
-    lookups = await look_up_times(partial(admin.each_offset, topics=topics), times)
+    # No batch has to be read, because a partition that seems to have no timestamps gets the cautious result below.
+    lookups = await look_up_times(partial(admin.each_offset, topics=topics), times, read_at=None)
     offsets = {}
     for place, lookup in lookups.found.items():
         start, end = partition_ends[place]

@@ -10,7 +10,7 @@ from pathlib import Path
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice.journal.replay_positions import recommit_positions
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.offsets import LATEST
+from sluice.kafka.time_lookup import LATEST
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.errors import ExitCode
 from tests.integration.support.replay import Replay, fill, make_replay, make_topic, on_kafka, producer, read_back

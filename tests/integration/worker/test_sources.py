@@ -24,6 +24,7 @@ from e2e.support.waiting import PATIENCE, wait_until
 from sluice.kafka.record_errors import DeniedError, DoubtError
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.kafka.settings import ConnectionSettings
+from sluice.kafka.time_lookup import NEWEST
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicPartition, format_kafka_id
@@ -49,9 +50,9 @@ PLENTY = 1024 * 1024
 class KafkaLog:
     """A topic that tests fill by other clients than Sluice's. A record is a number: its value, and its time in 2013."""
 
-    def __init__(self, kafka: KafkaCluster) -> None:
+    def __init__(self, kafka: KafkaCluster, config: Sequence[tuple[str, str]] = (("segment.ms", "100"),)) -> None:
         self._kafka = kafka
-        self.topic = make_topic(kafka, PARTITIONS, [("segment.ms", "100"), ("min.cleanable.dirty.ratio", "0.01")])
+        self.topic = make_topic(kafka, PARTITIONS, [*config, ("min.cleanable.dirty.ratio", "0.01")])
         describe = partial(on_kafka, kafka, lambda admin: admin.describe_topics([self.topic]))
         wait_until(describe, "the new topic")
         self.topic_id = describe()[self.topic].id
@@ -349,6 +350,29 @@ def test_a_deleted_record_of_a_later_time_hides_no_record_from_a_scan(kafka_log:
     log.append([1000])  # it is more than segment.ms later, and begins a new segment
     log.expire(before=1)
     assert scan(log, ask(log, "first_offset", JANUARY_2013 + 40), 3) == [[(1, 1), (2, 1000)]]
+
+
+@pytest.mark.parametrize("size", [1, PLENTY * 2 // 3], ids=["in a shared segment", "in a segment of its own"])
+def test_a_compacted_record_with_the_latest_timestamp_hides_no_record_from_a_lookup(
+    broker: KafkaCluster, size: int
+) -> None:
+    """The cleaner keeps the header of a producer's last batch, and with it the timestamp."""
+    log = KafkaLog(broker, [("cleanup.policy", "compact"), ("segment.bytes", str(PLENTY))])
+    place = TopicPartition(log.topic, 0)
+    large = b"x" * (PLENTY * 2 // 3)  # two of these don't fit into one segment
+    for key, value, ms in (("price", b"x" * size, 9000), ("price", large, 1), ("later", large, 1000)):
+        client = producer(broker, **{"enable.idempotence": True})
+        client.produce(log.topic, key=key, value=value, partition=0, timestamp=JANUARY_2013 + ms)
+        assert client.flush(PATIENCE) == 0
+    wait_until(lambda: len(read_back(broker, log.topic)[0]) == 2, "the cleaner")
+    for asked in (JANUARY_2013 + 500, NEWEST):
+        answers = on_kafka(broker, lambda admin, asked=asked: admin.each_offset({place: asked}))
+        assert answers.all()[place].offset is None
+
+    for ms, offset in ((500, 0), (2000, None)):
+        found = on_kafka(broker, lambda admin, ms=ms: admin.offsets_for_times({place: JANUARY_2013 + ms}))
+        assert found[place].offset == offset
+        assert ask(log, "first_offset", JANUARY_2013 + ms) == offset
 
 
 def test_a_dry_run_samples_no_batch_of_an_aborted_transaction(kafka_log: KafkaLog, broker: KafkaCluster) -> None:

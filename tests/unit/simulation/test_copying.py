@@ -5,6 +5,7 @@ import pytest
 from tests.simulation.history import story
 from tests.simulation.kafka import NewRecord
 from tests.simulation.subjects.copying.specs import write_time
+from tests.simulation.subjects.copying.topics import LONG_SOURCE
 from tests.support.copy_rules import PLACE
 
 
@@ -35,6 +36,21 @@ def test_a_deleted_record_hides_nothing_that_the_target_has(fields, counter):
         simulation.copying.copy(spec=_make_spec({"from": {"time": write_time(now_ms)}, "partitions": [0]}, **fields))
         progress = simulation.copying.last.attempt.status["progress"]
         assert (progress["records"], progress[counter]) == (0, 1)
+
+
+def test_a_replay_from_a_time_copies_the_records_after_a_batch_that_compaction_has_emptied():
+    with story("copying", 1) as simulation:
+        kafka, now_ms = simulation.kafka, simulation.kafka.now_ms()
+        kafka.create_topic(LONG_SOURCE, 1)
+        kafka.produce(LONG_SOURCE, 0, NewRecord(b"old", b"{}", timestamp=now_ms - 9000))
+        kafka.produce(LONG_SOURCE, 0, NewRecord(None, b"{}", timestamp=now_ms + 600_000))  # compaction needs a key
+        kafka.produce(LONG_SOURCE, 0, NewRecord(b"new", b"{}", timestamp=now_ms - 1000))
+        kafka.set_config(LONG_SOURCE, {"cleanup.policy": "compact"})
+        kafka.clean()
+        assert kafka.topics[LONG_SOURCE].partitions[0].find_newest() is None
+        source = {"topic": LONG_SOURCE, "range": {"from": {"time": write_time(now_ms - 5000)}}}
+        simulation.copying.copy(spec={"source": source, "target": {"topic": "copy"}})
+        assert simulation.copying.last.attempt.status["progress"]["records"] == 1
 
 
 def test_a_dry_run_neither_shows_nor_counts_aborted_records():

@@ -36,9 +36,9 @@ from sluice.engine.runtime.finalizers import add_finalizer, read_fresh
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.listener_choice import GrantPreview, preview_grant
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
-from sluice.kafka.admin.offsets import LATEST
 from sluice.kafka.errors import KafkaRefusedError, name_cluster_in_errors
 from sluice.kafka.records.leader_epochs import UNKNOWN, epoch_of
+from sluice.kafka.time_lookup import LATEST
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay import status_messages
 from sluice.plan.replay.confirmations import has_same_confirmations, hash_confirmations

@@ -231,7 +231,9 @@ async def _find_used_topics(
         for topic in late
         for partition in described[kafka_name(topic)].partitions
     }
-    lookups = group_answers_by_topic(await look_up_times(partial(admin.each_offset, topics=described), times))
+    list_offsets = partial(admin.each_offset, topics=described)
+    read_at = partial(admin.read_at, topics=described)
+    lookups = group_answers_by_topic(await look_up_times(list_offsets, times, read_at))
     used: dict[Key, str] = {}
     unknown: Errors = {}
     for topic in late:

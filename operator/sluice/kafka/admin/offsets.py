@@ -25,7 +25,7 @@ from sluice.kafka.errors import (
     error_from_code,
 )
 from sluice.kafka.records.leader_epochs import EpochEnd
-from sluice.kafka.time_lookup import EARLIEST, look_up_times
+from sluice.kafka.time_lookup import EARLIEST, LATEST, look_up_times
 from sluice.plan.kafka_types import (
     OffsetAndTime,
     PartitionDescription,
@@ -37,7 +37,6 @@ from sluice.plan.kafka_types import (
 if TYPE_CHECKING:
     from sluice.plan.group.lag import BatchTime
 
-LATEST: Final = -1
 ANY_REPLICA: Final = -2
 """Kafka's "debugging" replica id. With it, followers answer too, and the latest offset is the end of the log."""
 READ_UNCOMMITTED: Final = 0
@@ -80,7 +79,8 @@ class OffsetAdmin(TopicAdmin):
         self, times_ms: Mapping[TopicPartition, int], topics: Topics | None = None
     ) -> dict[TopicPartition, OffsetAndTime]:
         """The offset before which no record is dated at or after a time (Unix milliseconds); None if no record is."""
-        lookups = (await look_up_times(partial(self.each_offset, topics=topics), times_ms)).all()
+        list_offsets = partial(self.each_offset, topics=topics)
+        lookups = (await look_up_times(list_offsets, times_ms, partial(self.read_at, topics=topics))).all()
         return {place: OffsetAndTime(lookup.offset, lookup.timestamp_ms) for place, lookup in lookups.items()}
 
     async def each_earliest_offset(

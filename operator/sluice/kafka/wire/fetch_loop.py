@@ -167,7 +167,7 @@ async def offsets_for_time(
                 )
         return ResultsByKey(found)
 
-    lookups = (await look_up_times(ask, dict.fromkeys(places, time_ms))).all()
+    lookups = (await look_up_times(ask, dict.fromkeys(places, time_ms), BatchSampler(cluster).read_at)).all()
     return {place: lookup.offset for place, lookup in lookups.items() if lookup.offset is not None}
 
 

@@ -12,11 +12,11 @@ from kafka.protocol.metadata import MetadataRequest
 from sluice.kafka.admin.acls_scram_quotas import SecurityAdmin
 from sluice.kafka.admin.configs import ConfigAdmin
 from sluice.kafka.admin.groups import GroupAdmin, Positions
-from sluice.kafka.admin.offsets import LATEST
 from sluice.kafka.admin.transactions import TransactionAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaError
 from sluice.kafka.partition_sizes import read_partition_sizes
 from sluice.kafka.record_errors import RefusedError
+from sluice.kafka.time_lookup import LATEST
 from sluice.plan.archive.closing_acl import DENY_ALL_WRITES
 from sluice.plan.archive.commits import MOST_OTHER_NAMES, RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.point_metadata import select_point_metadata

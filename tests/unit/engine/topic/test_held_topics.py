@@ -129,6 +129,39 @@ async def test_a_deletion_behind_a_hold_spares_records_from_long_after_it(
     assert ("TopicKept" in world.reasons) == kept
 
 
+async def delete_late_after_compaction(world: World, minutes: int) -> Key:
+    """The last record is from ``minutes`` after the deletion. Compaction has removed one with a later timestamp."""
+    key, held_by = await delete_under_hold(world)
+    kafka = world.kafka
+    kafka.produce("orders", 0, NewRecord(b"old", b"value"))
+    world.now += timedelta(minutes=minutes)
+    kafka.set_config("orders", {POLICY: "delete"})
+    kafka.produce("orders", 0, NewRecord(None, b"no key", timestamp=kafka.now_ms() + 30 * 60_000))
+    kafka.produce("orders", 0, NewRecord(b"new", b"value"))
+    world.now += timedelta(days=90)
+    end(world, held_by)
+    kafka.set_config("orders", {POLICY: "compact", "min.compaction.lag.ms": "0"})
+    kafka.clean()
+    assert kafka.topics["orders"].partitions[0].find_newest() is None
+    return key
+
+
+@pytest.mark.parametrize(("minutes", "kept"), [(14, False), (16, True)])
+async def test_a_late_deletion_finds_records_after_a_batch_that_compaction_has_emptied(
+    world: World, minutes: int, kept: bool
+) -> None:
+    key = await delete_late_after_compaction(world, minutes)
+    await world.settle(key)
+    assert ("orders" in world.kafka.topics) == kept
+
+
+async def test_a_late_deletion_waits_if_only_reading_can_show_the_newest_records(world: World) -> None:
+    key = await delete_late_after_compaction(world, 14)
+    world.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
+    assert "can't check whether it has received records" in (await world.try_reconcile(key)).message
+    assert "orders" in world.kafka.topics
+
+
 async def test_a_late_deletion_waits_while_kafka_does_not_show_the_newest_records(world: World) -> None:
     key, held_by = await delete_under_hold(world)
     world.now += timedelta(days=90)

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from sluice.archive.repository import ArchiveRepository, refuse_batches
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.offsets import LATEST
 from sluice.kafka.offset_at_time import PartitionOffset
 from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import FRAME, RecordBatch, split_batches
 from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd
 from sluice.kafka.records.records import each_record
+from sluice.kafka.time_lookup import LATEST
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.plan.group.lag import BatchTime
 from sluice.plan.kafka_types import OffsetAndTime, TopicPartition
