@@ -6,7 +6,7 @@ such records. The partition's latest timestamp shows when this has happened.
 
 Compaction can also remove the record with the latest timestamp, and keep the header of its batch. Kafka then names no
 latest timestamp either, and the partition's last batch has to be read instead. That batch stands for all later
-segments, so a record in them stays hidden if the last batch is older than the time.
+segments, so a record in them stays hidden if the last batch is empty or older than the time.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, NamedTuple
 
 from sluice.kafka.errors import KafkaError, ResultsByKey
-from sluice.kafka.offset_at_time import ONE_BATCH, ReadAt
-from sluice.kafka.record_errors import ReplayError
+from sluice.kafka.offset_at_time import ONE_BATCH, PartitionOffset, ReadAt
+from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches
-from sluice.plan.kafka_types import OffsetAndTime, TopicPartition
+from sluice.plan.kafka_types import OffsetAndTime, TopicPartition, partitions_by_topic
 
 LATEST: Final = -1
 EARLIEST: Final = -2
@@ -64,7 +64,7 @@ async def look_up_times(
     errors = answers.errors | newest.errors
     if read_at is not None and without_newest:
         last_batches = await _check_last_batches(list_offsets, read_at, without_newest)
-        missed += [place for place, may_be_late in last_batches.found.items() if may_be_late]
+        missed += [place for place, is_late in last_batches.found.items() if is_late]
         errors |= last_batches.errors
     firsts = await list_offsets(dict.fromkeys(missed, EARLIEST))
     lookups |= {place: TimeLookup(at.offset) for place, at in firsts.found.items()}
@@ -75,28 +75,37 @@ async def look_up_times(
 async def _check_last_batches(
     list_offsets: ListOffsets, read_at: ReadAt, times_ms: Mapping[TopicPartition, int]
 ) -> ResultsByKey[TopicPartition, bool]:
-    """Whether each partition's last batch may have a record at or after the time. Empty partitions are left out."""
+    """Whether each partition's last batch has a record at or after the time. Empty partitions are left out."""
     ends = await list_offsets(dict.fromkeys(times_ms, LATEST))
-    end_offsets = {place: at.offset for place, at in ends.found.items() if at.offset}
-    firsts = await list_offsets(dict.fromkeys(end_offsets, EARLIEST))
+    last_offsets = {place: at.offset - 1 for place, at in ends.found.items() if at.offset}
+    firsts = await list_offsets(dict.fromkeys(last_offsets, EARLIEST))
+    filled = [place for place, first in firsts.found.items() if (first.offset or 0) <= last_offsets[place]]
 
-    def may_be_late(at: tuple[TopicPartition, int], data: bytes | None) -> bool:
+    def is_late(at: PartitionOffset, data: bytes | None) -> bool:
         place, _ = at
-        try:
-            batch = next(split_batches(memoryview(data or b""), str(place)), None)
-        except ReplayError:
-            batch = None
-        if batch is None:  # a batch that can't be read proves nothing
-            return True
-        return batch.records > 0 and batch.max_timestamp >= times_ms[place]
+        return _has_record_since(data, times_ms[place], str(place))
 
     results: ResultsByKey[TopicPartition, bool] = ResultsByKey(errors=ends.errors | firsts.errors)
-    for place, first in firsts.found.items():
-        end = end_offsets[place]
-        if (first.offset or 0) >= end:
-            continue
+    # A read fails as a whole, and one topic's error must not become that of the others.
+    for topic, numbers in partitions_by_topic(filled).items():
+        places = [TopicPartition(topic, number) for number in numbers]
         try:
-            [results.found[place]] = await read_at([(place, end - 1)], may_be_late, ONE_BATCH)
+            answers = await read_at([(place, last_offsets[place]) for place in places], is_late, ONE_BATCH)
         except KafkaError as error:
-            results.errors[place] = error
+            results.errors.update(dict.fromkeys(places, error))
+        else:
+            results.found.update(zip(places, answers, strict=True))
     return results
+
+
+def _has_record_since(data: bytes | None, time_ms: int, where: str) -> bool:
+    """Whether the first batch of a fetched ``data`` shows a record at or after the time.
+
+    A batch that can't be read is no reason to doubt Kafka's lookup. Kafka also names no newest record if all batches
+    are in tiered storage, which may answer too slowly, or in the old format without timestamps.
+    """
+    try:
+        batch = next(split_batches(memoryview(data or b""), where), None)
+    except CorruptBatchError:
+        return False
+    return batch is not None and batch.records > 0 and batch.max_timestamp >= time_ms

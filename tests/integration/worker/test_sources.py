@@ -374,6 +374,10 @@ def test_a_compacted_record_with_the_latest_timestamp_hides_no_record_from_a_loo
         assert found[place].offset == offset
         assert ask(log, "first_offset", JANUARY_2013 + ms) == offset
 
+    log.begin([1001])
+    assert [ask(log, "first_offset", JANUARY_2013 + ms) for ms in (500, 2000)] == [0, None]
+    log.end(commit=False)
+
 
 def test_a_dry_run_samples_no_batch_of_an_aborted_transaction(kafka_log: KafkaLog, broker: KafkaCluster) -> None:
     log, place = kafka_log, TopicPartition(kafka_log.topic, 0)

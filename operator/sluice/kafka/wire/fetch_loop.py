@@ -161,7 +161,9 @@ async def offsets_for_time(
         found: dict[TopicPartition, OffsetAndTime] = {}
         for time in set(times_ms.values()):
             asked = [place for place in times_ms if times_ms[place] == time]
-            for place, answer in (await list_offsets(cluster, asked, time, stable=False)).items():
+            # The end is needed to sample the last batch, and a sample can't be read from an open transaction.
+            answers = await list_offsets(cluster, asked, time, stable=time == LATEST)
+            for place, answer in answers.items():
                 found[place] = OffsetAndTime(
                     answer.offset if answer.offset >= 0 else None, answer.timestamp if answer.timestamp >= 0 else None
                 )
