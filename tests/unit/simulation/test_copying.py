@@ -5,7 +5,6 @@ import pytest
 from tests.simulation.history import story
 from tests.simulation.kafka import NewRecord
 from tests.simulation.subjects.copying.specs import write_time
-from tests.simulation.subjects.copying.topics import LONG_SOURCE
 from tests.support.copy_rules import PLACE
 
 
@@ -38,18 +37,10 @@ def test_a_deleted_record_hides_nothing_that_the_target_has(fields, counter):
         assert (progress["records"], progress[counter]) == (0, 1)
 
 
-def test_a_replay_from_a_time_copies_the_records_after_a_batch_that_compaction_has_emptied():
+@pytest.mark.parametrize("older_batches", [0, 1])
+def test_a_replay_from_a_time_copies_the_records_after_a_batch_that_compaction_has_emptied(older_batches):
     with story("copying", 1) as simulation:
-        kafka, now_ms = simulation.kafka, simulation.kafka.now_ms()
-        kafka.create_topic(LONG_SOURCE, 1)
-        kafka.produce(LONG_SOURCE, 0, NewRecord(b"old", b"{}", timestamp=now_ms - 9000))
-        kafka.produce(LONG_SOURCE, 0, NewRecord(None, b"{}", timestamp=now_ms + 600_000))  # compaction needs a key
-        kafka.produce(LONG_SOURCE, 0, NewRecord(b"new", b"{}", timestamp=now_ms - 1000))
-        kafka.set_config(LONG_SOURCE, {"cleanup.policy": "compact"})
-        kafka.clean()
-        assert kafka.topics[LONG_SOURCE].partitions[0].find_newest() is None
-        source = {"topic": LONG_SOURCE, "range": {"from": {"time": write_time(now_ms - 5000)}}}
-        simulation.copying.copy(spec={"source": source, "target": {"topic": "copy"}})
+        simulation.copying.copy_from_misdated_log(older_batches=older_batches, minutes=5)
         assert simulation.copying.last.attempt.status["progress"]["records"] == 1
 
 

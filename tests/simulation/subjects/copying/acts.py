@@ -12,7 +12,7 @@ from tests.simulation.subjects.cluster import CLUSTER_REF
 from tests.simulation.subjects.copying import model
 from tests.simulation.subjects.copying.checks import CopyRun
 from tests.simulation.subjects.copying.specs import OTHER_CLUSTER_REF, SpecDrawer, write_time
-from tests.simulation.subjects.copying.topics import LONG_SOURCE, SOURCES, CopiedTopics
+from tests.simulation.subjects.copying.topics import LONG_SOURCE, MINUTE_MS, MISDATED_SOURCE, SOURCES, CopiedTopics
 from tests.simulation.subjects.replays.workers import ENDED
 from tests.support.copy_rules import ALWAYS_TRUE
 
@@ -94,6 +94,14 @@ class Copying(Subject):
     def copy_from_long_log(self, fields, stragglers):
         end = {"time": write_time(self.topics.create_long_source(stragglers))}
         spec = {"source": {"topic": LONG_SOURCE, "range": {"to": end, **fields}}, "target": {"topic": "copy"}}
+        self._run(f"copy-{next(self._numbers)}", spec)
+
+    @action(is_epilogue=True, older_batches=(0, 1, 3), minutes=(0.5, 5, 20))
+    def copy_from_misdated_log(self, older_batches, minutes):
+        """Copy the last ``minutes`` of a log in which Kafka's lookup of a time can find nothing."""
+        now_ms = self.topics.create_misdated_source(older_batches)
+        start = {"time": write_time(now_ms - int(minutes * MINUTE_MS))}
+        spec = {"source": {"topic": MISDATED_SOURCE, "range": {"from": start}}, "target": {"topic": "copy"}}
         self._run(f"copy-{next(self._numbers)}", spec)
 
     @action(3, always=True, when=_has_last_run, has_new_run_id=(False, True, True))

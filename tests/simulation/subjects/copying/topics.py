@@ -11,6 +11,7 @@ from tests.support.copy_rules import COUNT, JOB, PLACE
 SOURCES = {"orders": 3, "refunds": 2, "invoices": 2}
 """The number of partitions, by topic."""
 COMPACTED_SOURCE, FRAMED_SOURCE, LONG_SOURCE = "refunds", "invoices", "readings"
+MISDATED_SOURCE = "prices"
 TARGETS = {"copy": 3, "wide": 5, "narrow": 2, "latest": 3, "live": 3, "stamped": 3}
 """``latest`` is compacted, ``live`` has a writer, and ``stamped`` gives each record the broker's time."""
 MINUTE_MS, HOUR_MS = 60_000, 3_600_000
@@ -55,7 +56,7 @@ class CopiedTopics:
         return self._kafka.topics[source].partitions
 
     def read_sources(self):
-        names = [name for name in (*SOURCES, LONG_SOURCE) if name in self._kafka.topics]
+        names = [name for name in (*SOURCES, LONG_SOURCE, MISDATED_SOURCE) if name in self._kafka.topics]
         return {name: [self._read_source(log) for log in self.list_logs(name)] for name in names}
 
     def read_targets(self):
@@ -102,6 +103,22 @@ class CopiedTopics:
             for record in records:
                 kafka.produce(LONG_SOURCE, 0, record)
         return end_ms
+
+    def create_misdated_source(self, older_batches):
+        """Create a log in which compaction has emptied the batch with the latest timestamp, and return the time.
+
+        The batch follows ``older_batches`` from ten minutes ago, and is followed by one from a minute ago.
+        """
+        kafka, now_ms = self._kafka, self._kafka.now_ms()
+        [log] = kafka.create_topic(MISDATED_SOURCE, 1, _ANY_TIME).partitions
+        for number in range(older_batches):
+            kafka.produce(MISDATED_SOURCE, 0, NewRecord(b"old-%d" % number, b"{}", (), now_ms - 10 * MINUTE_MS))
+        kafka.produce(MISDATED_SOURCE, 0, NewRecord(None, b"{}", (), now_ms + HOUR_MS))  # compaction needs a key
+        kafka.produce(MISDATED_SOURCE, 0, NewRecord(b"new", b"{}", (), now_ms - MINUTE_MS))
+        kafka.set_config(MISDATED_SOURCE, {"cleanup.policy": "compact"})
+        kafka.clean()
+        assert log.find_newest() is None
+        return now_ms
 
     def _read_source(self, log):
         written = log.records(committed=False)
