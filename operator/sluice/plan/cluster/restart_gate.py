@@ -34,6 +34,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from enum import Enum
 from itertools import chain
 from types import MappingProxyType
@@ -99,6 +100,10 @@ class NodeState:
     """Sluice has restarted it while it worked, and it hasn't been ready since."""
     hung: bool = False
     """Its pod is ready, but Kafka has fenced the broker for minutes. The probes only open a connection."""
+    sick_since: datetime | None = None
+    """Since when the broker has been a sick leader: its followers can't stay in sync with it, but can with others."""
+    canary_rank: int = 0
+    """Among nodes whose turn it is, the one with the highest rank restarts first, because most clients test it."""
 
     @property
     def is_working(self) -> bool:
@@ -451,9 +456,9 @@ def find_lagging_nodes(nodes: Iterable[NodeState], kafka: KafkaState) -> Iterato
             yield node
 
 
-def _controllers_first(node: NodeState) -> tuple[bool, bool, int]:
+def _controllers_first(node: NodeState) -> tuple[bool, bool, int, int]:
     """Sort key: controllers first, and leaving or drained brokers last, which the probe can't measure as canaries."""
-    return (not node.controller, node.leaving or node.drained, node.id)
+    return (not node.controller, node.leaving or node.drained, -node.canary_rank, node.id)
 
 
 def _next_group(stale: Iterable[NodeState], kafka: KafkaState) -> list[NodeState]:
