@@ -24,10 +24,18 @@ THIRD: Final = "a59a791f"
 """Commit of release 0.3.0, which added Archives and restores, with format 1 of an archive and of a restore's record."""
 FOURTH: Final = "6dc17d0b"
 """Commit of release 0.4.0, which added standbys, with format 1 of handovers, a standby's record and its offset map."""
-RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH)
+FIFTH: Final = "b091b28b"
+"""Commit of release 0.5.0, which is the previous release, and so the only one to which a rollback is supported."""
+RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH)
 _REPORTED: Final = "0.1.0"
 """The version that the first three releases report."""
-_VERSIONS: Final = {FIRST: f"{_REPORTED}-{FIRST}", SECOND: f"{_REPORTED}-{SECOND}", THIRD: _REPORTED, FOURTH: "0.4.0"}
+_VERSIONS: Final = {
+    FIRST: f"{_REPORTED}-{FIRST}",
+    SECOND: f"{_REPORTED}-{SECOND}",
+    THIRD: _REPORTED,
+    FOURTH: "0.4.0",
+    FIFTH: "0.5.0",
+}
 """The version with which each release's images are built."""
 _VERSION: Final = "operator/sluice/__init__.py"
 _CHART: Final = "helm/sluice"
@@ -37,6 +45,7 @@ _CODECS: Final = {
     SECOND: ("worker/records/codec.c",),
     THIRD: ("kafka/records/codec.c", "kafka/records/avro.c"),
     FOURTH: ("kafka/records/codec.c", "kafka/records/avro.c"),
+    FIFTH: ("kafka/records/codec.c", "kafka/records/avro.c", "kafka/records/keys.c"),
 }
 
 

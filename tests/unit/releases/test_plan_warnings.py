@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.releases import FOURTH, RELEASES
+from e2e.support.releases import FIRST, FOURTH, SECOND, THIRD
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_rewind import RewindStatus
 from sluice.journal.ledger import LedgerEntry, LedgerState
@@ -29,6 +29,7 @@ from sluice.plan.warning_codes import ReplayWarning, WarningCode
 from tests.support.released_code import run_in_release
 from tests.unit.plan.replay.planning.plan_inputs import NOW, make_input, spec
 
+WITHOUT_CODES = (FIRST, SECOND, THIRD, FOURTH)
 WRITTEN = json.loads((Path(__file__).parent / "plan_warnings.json").read_text())
 EMPTY = empty_plan(datetime(2026, 1, 1, tzinfo=UTC))
 REWIND = RewindPlan("billing", NOW, "", (), {})
@@ -55,7 +56,7 @@ def store_rewind_in_ledger(plan):
     return RewindEntry(key="shop/job/v1/h", state=RewindState.PLANNED, uid="uid", at="2026", plan=plan).to_json()
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", WITHOUT_CODES)
 def test_the_warnings_in_a_status_and_in_the_ledger_get_their_codes(release):
     expected = set(list_written(release))
     texts = {"warnings": [warning.text for warning in expected]}
@@ -74,7 +75,7 @@ def test_the_warnings_in_a_status_and_in_the_ledger_get_their_codes(release):
     assert set(RewindEntry.from_json("key", json.dumps(entry)).plan.warnings) == expected
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", WITHOUT_CODES)
 def test_a_replay_that_an_earlier_release_planned_ends_with_what_its_plan_warned_of(release):
     for warning in list_written(release):
         plan = EMPTY.model_copy(update={"warnings": [warning.text]})

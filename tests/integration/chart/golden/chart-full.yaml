@@ -6,9 +6,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 rules:
 - apiGroups:
   - admissionregistration.k8s.io
@@ -61,9 +61,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
 rules:
 - apiGroups:
@@ -98,9 +98,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
@@ -140,9 +140,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -170,9 +170,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -200,9 +200,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -223,9 +223,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -285,9 +285,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -328,9 +328,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 spec:
   replicas: 2
   selector:
@@ -559,9 +559,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 webhooks:
 - name: guard-replayjobs.sluice.dev
   admissionReviewVersions:
@@ -999,9 +999,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -1027,9 +1027,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -1048,9 +1048,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
     team: kafka
 spec:
   namespaceSelector:
@@ -1084,9 +1084,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
     team: kafka
 spec:
   groups:
@@ -1790,9 +1790,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -1834,9 +1834,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -2057,9 +2057,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -2304,9 +2304,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2325,9 +2325,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2346,9 +2346,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2390,9 +2390,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 spec:
   selector:
     app.kubernetes.io/name: sluice
@@ -2412,9 +2412,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
     sluice.dev/metrics: 'true'
   annotations:
     scrape: 'yes'
@@ -2438,9 +2438,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
   annotations:
     a: b
 ---
@@ -2468,9 +2468,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
     team: kafka
 spec:
   selector:
@@ -2492,9 +2492,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2531,9 +2531,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 spec:
   policyName: chart-sluice-held
   validationActions:
@@ -2547,9 +2547,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 spec:
   policyName: chart-sluice-holds
   validationActions:
@@ -2563,9 +2563,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.5.0
+    helm.sh/chart: sluice-0.6.0
 webhooks:
 - name: validate-messagingclusters.sluice.dev
   admissionReviewVersions:
