@@ -10,6 +10,7 @@ https://github.com/apache/kafka/pull/22680 does, by three calls that the class m
 adds the remaining passwords to the dropped map. A node that starts reads many changes at once, so it can lose every
 password if one was deleted. Each rotation deletes one. This keeps the map, even if it is empty.
 
+``DEFECTS`` lists the defects of each Kafka version, and only those are corrected.
 ``python -m hack.kafka_corrections FOLDER`` does it to the jars in a folder; it needs the standard library only.
 """
 
@@ -18,12 +19,27 @@ from __future__ import annotations
 import struct
 import sys
 import zipfile
+from collections.abc import Mapping
+from enum import Enum
 from pathlib import Path
 from typing import Final
 
-_CACHE: Final = "org/apache/kafka/metadata/KRaftMetadataCache.class"
+
+class Defect(Enum):
+    """A defect of Kafka. Its value is the faulty class in ``kafka-metadata-*.jar``."""
+
+    LOST_MARKERS = "org/apache/kafka/metadata/KRaftMetadataCache.class"
+    LOST_PASSWORDS = "org/apache/kafka/image/ScramDelta.class"
+
+
+DEFECTS: Final[Mapping[str, tuple[Defect, ...]]] = {
+    "4.3.1": (Defect.LOST_MARKERS, Defect.LOST_PASSWORDS),
+    "4.3.2": (Defect.LOST_MARKERS, Defect.LOST_PASSWORDS),
+    "4.4.0": (Defect.LOST_MARKERS, Defect.LOST_PASSWORDS),
+}
+"""The defects of every supported Kafka version. ``python -m hack.kafka_defects VERSION`` finds those of a new one."""
+
 _LOOKUP: Final = "lambda$getPartitionLeaderEndpoint$"
-_PASSWORDS: Final = "org/apache/kafka/image/ScramDelta.class"
 
 _INVOKE_VIRTUAL: Final = 0xB6
 _INVOKE_STATIC: Final = 0xB8
@@ -40,28 +56,41 @@ _CONSTANT_SIZES: Final = (
 
 
 def correct(folder: Path) -> None:
-    """Mend the jars in ``folder``; those that are mended stay as they are.
+    """Correct the defects that the Kafka version in ``folder`` has; classes that are corrected stay as they are.
 
-    Raises RuntimeError if Kafka's class isn't the one that is known to be wrong.
+    Raises RuntimeError if ``DEFECTS`` doesn't list the version, or if a class isn't the one that is known to be wrong.
     """
     jars = list(folder.glob("kafka-metadata-*.jar"))
     if len(jars) != 1:
         raise RuntimeError(f"{folder} has {len(jars)} jars called kafka-metadata-*.jar; there should be one")
     (jar,) = jars
+    version = jar.stem.removeprefix("kafka-metadata-")
+    if version not in DEFECTS:
+        raise RuntimeError(
+            f"it isn't known which defects Kafka {version} has. Run `python -m hack.kafka_defects {version}`, and add"
+            " the result to DEFECTS in hack/kafka_corrections.py"
+        )
     half = jar.with_suffix(".half")
-    corrections = {_CACHE: name_nobody, _PASSWORDS: keep_passwords}
-    with zipfile.ZipFile(jar) as old, zipfile.ZipFile(half, "w", zipfile.ZIP_DEFLATED) as new:
-        for entry in old.infolist():
-            content = old.read(entry)
-            try:
-                mend = corrections.get(entry.filename)
-                new.writestr(entry, mend(content) if mend else content)
-            except ValueError as error:
-                raise RuntimeError(
-                    f"{jar.name}: {entry.filename} isn't as in the versions of Kafka that have its defect ({error}). If"
-                    " this version has the correction, leave it out in hack/kafka_corrections.py"
-                ) from error
+    with zipfile.ZipFile(jar) as old:
+        corrected = {defect.value: _correct_class(old, defect, version) for defect in DEFECTS[version]}
+        with zipfile.ZipFile(half, "w", zipfile.ZIP_DEFLATED) as new:
+            for entry in old.infolist():
+                new.writestr(entry, corrected.get(entry.filename) or old.read(entry))
     half.replace(jar)
+
+
+def _correct_class(jar: zipfile.ZipFile, defect: Defect, version: str) -> bytes:
+    correction = {Defect.LOST_MARKERS: name_nobody, Defect.LOST_PASSWORDS: keep_passwords}[defect]
+    try:
+        if defect.value not in jar.namelist():
+            raise ValueError("the jar doesn't contain this class")
+        return correction(jar.read(defect.value))
+    except ValueError as error:
+        raise RuntimeError(
+            f"{defect.value} of Kafka {version} isn't the class that is known to be faulty ({error}). If Kafka has"
+            f" fixed the defect, remove {defect.name} from this version in DEFECTS in hack/kafka_corrections.py."
+            " Otherwise adapt the correction"
+        ) from error
 
 
 def name_nobody(java_class: bytes) -> bytes:

@@ -173,6 +173,7 @@ SUITES: Final = (
                 "cluster/test_stray_folders.py",
                 "support/test_broker_entrypoint.py",
                 "support/test_broker_tools.py",
+                "support/test_kafka_defects.py",
                 "support/test_kafka_harness.py",
                 "support/test_leftovers.py",
                 "support/test_local_volumes.py",

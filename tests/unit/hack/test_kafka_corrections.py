@@ -1,15 +1,18 @@
 """The class file that is mended: known by what it calls, changed once, and left alone if it is another one.
 
-That the mended one does what it should is shown on a real Kafka (``tests/integration/worker/test_faults.py``).
+That the mended one does what it should is shown in ``tests/integration/support/test_kafka_defects.py``.
 """
 
 from __future__ import annotations
 
 import struct
+import zipfile
+from pathlib import Path
 
 import pytest
 
-from hack.kafka_corrections import keep_passwords, name_nobody
+from hack.kafka_corrections import DEFECTS, Defect, correct, keep_passwords, name_nobody
+from sluice.versions import KAFKA_VERSIONS
 
 CALLS = {
     "broker": ("org/apache/kafka/image/ClusterImage", "broker"),
@@ -83,3 +86,70 @@ def test_a_map_of_passwords_is_never_taken_for_empty_and_another_class_is_refuse
     for places in (0, 2):
         with pytest.raises(ValueError, match=f"{places} places"):
             keep_passwords(java.content((asks + branch) * places + RETURN))
+
+
+def make_faulty_classes() -> dict[str, bytes]:
+    java = JavaClass()
+    return {
+        Defect.LOST_MARKERS.value: java.content(java.call(DYNAMIC, "broker") + java.call(DYNAMIC, "map") + RETURN),
+        Defect.LOST_PASSWORDS.value: java.content(java.call(0xB9, "isEmpty") + b"\x01\x00\x99\x00\x10" + RETURN),
+        "Other.class": b"another class",
+    }
+
+
+def write_jar(folder: Path, version: str, classes: dict[str, bytes]) -> Path:
+    file = folder / f"kafka-metadata-{version}.jar"
+    with zipfile.ZipFile(file, "w") as jar:
+        for name, content in classes.items():
+            jar.writestr(name, content)
+    return file
+
+
+def read_jar(file: Path) -> dict[str, bytes]:
+    with zipfile.ZipFile(file) as jar:
+        return {name: jar.read(name) for name in jar.namelist()}
+
+
+def test_the_table_lists_exactly_the_supported_versions_and_no_correction_is_unused() -> None:
+    assert tuple(DEFECTS) == KAFKA_VERSIONS
+    assert {defect for defects in DEFECTS.values() for defect in defects} == set(Defect)
+
+
+@pytest.mark.parametrize("defects", [(), (Defect.LOST_MARKERS,), (Defect.LOST_PASSWORDS,), tuple(Defect)])
+def test_only_the_defects_of_the_jars_version_are_corrected(
+    defects: tuple[Defect, ...], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(DEFECTS, "9.0.0", defects)
+    classes = make_faulty_classes()
+    jar = write_jar(tmp_path, "9.0.0", classes)
+    correct(tmp_path)
+    corrected = read_jar(jar)
+    assert list(corrected) == list(classes)
+    assert {name for name in classes if corrected[name] != classes[name]} == {defect.value for defect in defects}
+    correct(tmp_path)
+    assert read_jar(jar) == corrected
+
+
+def test_a_version_that_isnt_in_the_table_is_rejected_although_its_classes_are_known(tmp_path: Path) -> None:
+    write_jar(tmp_path, "9.0.0", make_faulty_classes())
+    with pytest.raises(RuntimeError, match=r"which defects Kafka 9\.0\.0 has"):
+        correct(tmp_path)
+
+
+@pytest.mark.parametrize("defect", Defect)
+@pytest.mark.parametrize("is_moved", [False, True])
+def test_a_class_that_kafka_has_changed_or_moved_is_rejected_until_the_table_is_changed(
+    defect: Defect, is_moved: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    classes = make_faulty_classes() | {defect.value: JavaClass().content(RETURN)}
+    if is_moved:
+        del classes[defect.value]
+    jar = write_jar(tmp_path, "9.0.0", classes)
+    monkeypatch.setitem(DEFECTS, "9.0.0", tuple(Defect))
+    with pytest.raises(RuntimeError, match=f"remove {defect.name} from this version"):
+        correct(tmp_path)
+    assert (list(tmp_path.iterdir()), read_jar(jar)) == ([jar], classes)
+
+    monkeypatch.setitem(DEFECTS, "9.0.0", tuple(set(Defect) - {defect}))
+    correct(tmp_path)
+    assert read_jar(jar).get(defect.value) == classes.get(defect.value)

@@ -1,0 +1,16 @@
+"""The table of Kafka's defects, compared with what the real jars do."""
+
+from __future__ import annotations
+
+import pytest
+
+from hack.jars import kafka_jars
+from hack.kafka_corrections import DEFECTS
+from hack.kafka_defects import find_defects, original_jars
+from sluice.versions import KAFKA_VERSIONS
+
+
+@pytest.mark.parametrize("version", KAFKA_VERSIONS)
+def test_a_version_has_exactly_its_listed_defects_until_it_is_corrected(version: str) -> None:
+    assert find_defects(original_jars(version)) == set(DEFECTS[version])
+    assert find_defects(kafka_jars(version)) == set()
