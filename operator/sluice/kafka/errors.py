@@ -43,6 +43,10 @@ class KafkaUnreachableError(KafkaError):
     """A transient error: no broker answers, or the answer is retriable. Retried with backoff."""
 
 
+class BrokerStartingError(KafkaUnreachableError):
+    """A connection has failed because its broker is starting. The message leaves out the network's error."""
+
+
 class KafkaRefusedError(KafkaError):
     """A refusal that retrying can't cure. ``reason`` and ``message`` go into the resource's condition."""
 

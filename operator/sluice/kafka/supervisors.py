@@ -34,6 +34,10 @@ class NoSupervisorError(SupervisorError):
     """Nothing listens at the supervisor's port, as with the broker image of an earlier release."""
 
 
+class SupervisorUnreachableError(SupervisorError):
+    """There is no connection to the supervisor's pod."""
+
+
 class Supervisors(Protocol):
     """The supervisors of brokers, by their pods' host names. ``settings`` has the operator's certificate."""
 
@@ -124,7 +128,7 @@ def _explain(error: HttpRequestError) -> SupervisorError:
             " the nodes with the current image, run kubectl sluice upgrade roll"
         )
     if error.failure in (HttpFailure.UNREACHABLE, HttpFailure.CONNECT_TIMEOUT, HttpFailure.TLS):
-        return SupervisorError(
+        return SupervisorUnreachableError(
             f"{port} can't be reached. Check that the pod is running, and that NetworkPolicies allow the connection"
         )
     if error.failure is HttpFailure.TIMEOUT:

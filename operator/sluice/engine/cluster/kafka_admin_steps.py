@@ -32,9 +32,11 @@ from sluice.engine.user.open_listener_watch import OpenListenerWatch
 from sluice.engine.user.orphaned_principals import OrphanedAccess
 from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.kafka.errors import BrokerStartingError, KafkaError, KafkaRefusedError
+from sluice.manifests import names
 from sluice.plan.cluster import identity
 from sluice.plan.cluster.restart_gate import NodeHealth
+from sluice.plan.cluster.starting_brokers import find_starting_brokers
 from sluice.plan.problem import Problem
 from sluice.plan.replicas import broker_removal_and_transfers
 
@@ -63,6 +65,7 @@ class RunningKafka:
         Each step adds its results to ``view``. If Kafka stops responding, the view so far is returned with the outage.
         A refusal inside ``objects.attempt()`` ends only that step, and is recorded in ``objects``.
         """
+        self._note_starting_brokers(objects, observed)
         view = KafkaView(observed.identity, observed.away, notes=self._orphans.recall_notes(cluster))
         view = replace(view, open_listeners=self._open_listeners.report_unchecked(cluster))
         if not any(node.broker and node.health is NodeHealth.READY for node in observed.view.nodes):
@@ -123,6 +126,13 @@ class RunningKafka:
         self._probing.update(cluster)
         return view
 
+    def _note_starting_brokers(self, objects: ClusterObjects, observed: ObservedCluster) -> None:
+        stopped = stopped_node_ids(objects)
+        brokers = {node.id: node.name for node in observed.view.nodes if node.broker and node.id not in stopped}
+        pods = {id_: objects.get("Pod", names.pod(name)) for id_, name in brokers.items()}
+        starting = find_starting_brokers(brokers, pods, self._context.clock())
+        self._context.clusters.note_starting(objects.cluster.key, starting)
+
     async def _finalise_features(
         self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, admin: KafkaAdmin, view: KafkaView
     ) -> KafkaView:
@@ -147,6 +157,7 @@ class RunningKafka:
         silence = self._context.clock() - self._silent_since.setdefault(cluster.key, began)
         brief_outage = silence < BRIEF_OUTAGE and conditions.is_ready(cluster)
         view = replace(view, unreachable=error.message, brief_outage=brief_outage, may_answer=silence < SILENCE)
+        view = replace(view, is_starting=isinstance(error, BrokerStartingError))
         if isinstance(error, KafkaRefusedError):
             view = replace(view, problems=[*view.problems, Problem(error.reason, error.message)])
         return view

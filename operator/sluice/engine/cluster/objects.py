@@ -16,7 +16,7 @@ from sluice.api.base import FIELD_MANAGER
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
+from sluice.kafka.errors import BrokerStartingError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.client import Kube
 from sluice.kube.compare import needs_apply
 from sluice.kube.errors import ConflictError, ForbiddenError, InvalidError, KubeError
@@ -211,6 +211,8 @@ class ClusterObjects:
         with self.attempt():
             try:
                 return await step
+            except BrokerStartingError as error:
+                raise WaitingError(Reason.WAITING_FOR_NODES, error.message) from error
             except KafkaUnreachableError as error:
                 raise WaitingError(Reason.KAFKA_UNREACHABLE, error.message) from error
         return fallback

@@ -195,7 +195,8 @@ class ClusterReport:
         if unready := self._list_unready_nodes():
             return self._choose_unready_reason(), "; ".join([*unready, *deferred])
         if self.kafka.unreachable and not self.kafka.brief_outage:
-            return Reason.KAFKA_UNREACHABLE, self.kafka.unreachable
+            reason = self._choose_unready_reason() if self.kafka.is_starting else Reason.KAFKA_UNREACHABLE
+            return reason, self.kafka.unreachable
         if not identity.bootstrapped:
             return Reason.CREATING_NODES, (
                 "the nodes are running, but the controllers haven't formed their initial quorum yet"

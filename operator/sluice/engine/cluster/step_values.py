@@ -307,6 +307,7 @@ class KafkaView:
         notes: sentences for the condition, on principals without a User.
         open_listeners: the status of the listeners without authentication.
         unreachable: why Kafka doesn't answer; empty if it does, or wasn't asked.
+        is_starting: Kafka doesn't answer only because a broker is starting.
         brief_outage: a ready cluster has been unreachable for a moment only, so the status doesn't say it yet.
         may_answer: the outage is still too short to restart a node without asking Kafka.
     """
@@ -333,6 +334,7 @@ class KafkaView:
     notes: Sequence[str] = ()
     open_listeners: Sequence[OpenListenerStatus] = ()
     unreachable: str = ""
+    is_starting: bool = False
     brief_outage: bool = False
     may_answer: bool = False
 

@@ -20,7 +20,7 @@ from sluice.engine.runtime.holds import all_held_topics, read_held_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
-from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, Supervisors
+from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, Supervisors, SupervisorUnreachableError
 from sluice.manifests import names
 from sluice.manifests.node import Node
 from sluice.observability.metrics import Labels
@@ -244,6 +244,8 @@ class StrayFolderCleaner:
             except SupervisorError as error:
                 disk.failure = str(error)
                 disk.lasting = isinstance(error, NoSupervisorError)
+                if isinstance(error, SupervisorUnreachableError):
+                    disk.failure = self._context.clusters.explain_start(cluster.key, disk.broker) or disk.failure
 
         await asyncio.gather(*map(list_folders, disks))
         folders = [folder for disk in disks for folder in disk.folders or ()]

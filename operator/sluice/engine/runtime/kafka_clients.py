@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
+from datetime import timedelta
 from functools import partial
 from typing import Final
 
@@ -36,6 +37,7 @@ from sluice.kafka.tokens import OAUTHBEARER
 from sluice.kube.client import Kube
 from sluice.kube.pki import only_certificates
 from sluice.plan.cluster.spec_brokers import read_spec_brokers
+from sluice.plan.cluster.starting_brokers import StartingBrokers
 from sluice.plan.ownership import allows_namespace, find_meant_cluster
 from sluice.plan.read_only import is_read_only
 from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
@@ -92,6 +94,8 @@ class KafkaClients:
         self._throttling: dict[Key, asyncio.Lock] = {}
         self._changing_logins: dict[Key, asyncio.Lock] = {}
         self._unreachable: set[Key] = set()
+        self._starting: dict[Key, tuple[float, StartingBrokers]] = {}
+        """Each cluster's starting brokers, with the time at which they were observed."""
         self._retired: deque[tuple[float, KafkaAdmin]] = deque()
         """Clients that were replaced, and when. A reconciliation that still has one connects with it again."""
 
@@ -176,6 +180,17 @@ class KafkaClients:
         if connection is not None:
             connection.checked = float("-inf")
 
+    def note_starting(self, key: Key, brokers: StartingBrokers) -> None:
+        """Have failed connections to the cluster's starting brokers reported as a start, to all reconcilers."""
+        self._starting[key] = self._monotonic(), brokers
+
+    def explain_start(self, key: Key, broker: int | None) -> str | None:
+        """A message if a start explains a failed connection to this broker, or with None, to any broker."""
+        if key not in self._starting:
+            return None
+        observed_at, brokers = self._starting[key]
+        return brokers.explain_failure(broker, timedelta(seconds=self._monotonic() - observed_at))
+
     def stop_writing(self, key: Key) -> None:
         """Make the cluster's existing admin client read-only, also for reconciliations that are using it."""
         connection = self._connections.get(key)
@@ -204,6 +219,7 @@ class KafkaClients:
         self._throttling.pop(key, None)
         self._changing_logins.pop(key, None)
         self._unreachable.discard(key)
+        self._starting.pop(key, None)
         if (connection := self._connections.pop(key, None)) is not None:
             await self._retire(connection.admin)
 
@@ -286,6 +302,7 @@ class KafkaClients:
                 _LOG.info("%s: addresses or credentials have changed, connecting again", cluster.key)
             new_connection = _Connection(settings, self._make(settings), now)
             new_connection.admin.on_connect = partial(self._log_reachability, cluster.key)
+            new_connection.admin.explain_start = partial(self.explain_start, cluster.key)
             self._connections[cluster.key] = new_connection
             if known is not None:
                 await self._retire(known.admin)

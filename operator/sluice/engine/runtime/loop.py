@@ -24,7 +24,7 @@ from sluice.engine.runtime.finalizers import remove_finalizer
 from sluice.engine.runtime.node_measurements import export_measured_disks, refresh_node_readiness
 from sluice.engine.runtime.queue import DueKeys, Lane, WorkQueue
 from sluice.engine.runtime.reconciler import Context, MeasuringReconciler, Outcome, Reconciler
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
+from sluice.kafka.errors import BrokerStartingError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.observability.logs import reconcile_id
 from sluice.plan.hold.deletion_guard import POLICY, protection_of
@@ -402,6 +402,8 @@ def log_failure(logger: logging.Logger, subject: str, error: Exception, extra: M
     """Log a warning for a server that fails or is slow, and an error with its traceback for what nobody foresaw."""
     if isinstance(error, KafkaUnreachableError) and error.is_logged:
         logger.debug("%s: %s", subject, error, extra=extra)
+    elif isinstance(error, BrokerStartingError):
+        logger.info("%s: %s (%s)", subject, error, error.__cause__, extra=extra)
     elif isinstance(error, (KafkaUnreachableError, KubeError, TimeoutError, ArchiveError)):
         logger.warning("%s: %s", subject, str(error) or type(error).__name__, extra=extra)
     else:
@@ -427,6 +429,8 @@ def refusal_retry_delay(resource: Resource[Any, Any] | None, now: datetime) -> f
 
 def explain_error(error: Exception) -> tuple[Reason, str]:
     """The condition's reason and message for a transient or unexpected error."""
+    if isinstance(error, BrokerStartingError):
+        return Reason.CLUSTER_NOT_READY, error.message
     if isinstance(error, KafkaUnreachableError):
         return Reason.KAFKA_UNREACHABLE, error.message
     if isinstance(error, ArchiveError):

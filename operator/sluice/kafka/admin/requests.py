@@ -6,6 +6,7 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, TypeVar
@@ -21,6 +22,7 @@ from sluice.kafka.admin.routed_connections import RoutedManager
 from sluice.kafka.connection_attempt import ConnectionAttempt
 from sluice.kafka.connection_diagnosis import diagnose_connection
 from sluice.kafka.errors import (
+    BrokerStartingError,
     KafkaError,
     KafkaUnreachableError,
     ResultsByKey,
@@ -158,6 +160,8 @@ class RequestChannel:
         self.settings = settings
         self.on_connect: Callable[[KafkaUnreachableError | None], None] = lambda _: None
         """Called after each attempt to connect to the cluster, with the error if no broker could be reached."""
+        self.explain_start: Callable[[int | None], str | None] = lambda _: None
+        """Returns a message if a start explains a failed connection to this broker, or with None, to any broker."""
         self._fence = fence
         self._on_request = on_request
         self._manager: ConnectionManager | None = None
@@ -173,6 +177,20 @@ class RequestChannel:
         self._coordinators.clear()
         if manager is not None:
             await _shut(manager)
+
+    @contextmanager
+    def expecting_start(self, node: int | None) -> Iterator[None]:
+        """Raise `BrokerStartingError` if the block can't reach ``node`` (None: any broker) because that is starting."""
+        try:
+            yield
+        except KafkaUnreachableError as error:
+            # An error with a code is a broker's response.
+            why = self.explain_start(node) if error.code is None else None
+            if why is None:
+                raise
+            starting = BrokerStartingError(why)
+            starting.is_logged = error.is_logged
+            raise starting from error
 
     async def read(
         self, request: ApiMessage, what: str, *, node: int | None = None, to_controller: bool = False
@@ -238,7 +256,8 @@ class RequestChannel:
     async def refresh_brokers(self) -> None:
         """Learn addresses of brokers that joined since the last metadata response."""
         manager = await self._connected()
-        await self._call_unthrottled(manager, partial(_refresh_metadata, manager), "metadata", again=True)
+        with self.expecting_start(None):
+            await self._call_unthrottled(manager, partial(_refresh_metadata, manager), "metadata", again=True)
 
     async def coordinators(self, keys: Sequence[str], kind: CoordinatorType = CoordinatorType.GROUP) -> dict[str, int]:
         """Broker that coordinates each group or transactional id. Remembered until `forget_coordinators`."""
@@ -339,7 +358,8 @@ class RequestChannel:
                 await self.refresh_brokers()
             except KafkaUnreachableError as error:
                 if not await self._prepare_retry(error, manager, node, attempt, again=again):
-                    raise
+                    with self.expecting_start(target):
+                        raise
         raise AssertionError("the last attempt returns or raises")
 
     async def _prepare_retry(
@@ -399,7 +419,8 @@ class RequestChannel:
         self.settings.require_valid_token()
         if self._manager is not None and self._manager.network.has_crashed:
             self._manager = None  # its thread has died
-        return self._manager or await self._connecting.result()
+        with self.expecting_start(None):
+            return self._manager or await self._connecting.result()
 
     async def _connect_and_report(self) -> ConnectionManager:
         try:

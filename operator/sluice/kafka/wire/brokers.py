@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any, Final
 
 from kafka.protocol.metadata import CoordinatorType, FindCoordinatorRequest, MetadataRequest
@@ -27,8 +27,19 @@ _UNKNOWN_TOPIC: Final = frozenset({3, 17, 100, 103})
 class BrokerConnections:
     """Connections to one cluster's brokers, opened on demand. Each session of a worker has its own."""
 
-    def __init__(self, settings: Callable[[], ConnectionSettings], role: str) -> None:
-        """``settings`` is asked for each connection, since credentials are renewed; ``role`` names it in errors."""
+    def __init__(
+        self,
+        settings: Callable[[], ConnectionSettings],
+        role: str,
+        connecting: Callable[[int | None], AbstractContextManager[None]] = lambda _: nullcontext(),
+    ) -> None:
+        """
+        Args:
+            settings: called for each connection, because credentials are renewed.
+            role: the word for the cluster in errors.
+            connecting: may replace the error of a failed connection to a broker, or with None, to all brokers.
+        """
+        self._connecting = connecting
         self._settings = settings
         self._role = role
         self._addresses: dict[int, tuple[str, int]] = {}
@@ -62,7 +73,8 @@ class BrokerConnections:
                 problems.append(str(error))
             else:
                 return
-        raise KafkaUnreachableError(f"the {self._role} cluster can't be reached: " + "; ".join(problems))
+        with self._connecting(None):
+            raise KafkaUnreachableError(f"the {self._role} cluster can't be reached: " + "; ".join(problems))
 
     async def load(self, topics: Iterable[tuple[str, str]]) -> None:
         """Learn the leaders of ``topics``, given as names and ids (empty: whichever topic has that name).
@@ -124,7 +136,8 @@ class BrokerConnections:
             if connection is None or connection.closed:
                 if node not in self._addresses:
                     raise DoubtError(f"broker {node} of the {self._role} cluster has no address")
-                connection = await Connection.open(*self._addresses[node], self._settings)
+                with self._connecting(node):
+                    connection = await Connection.open(*self._addresses[node], self._settings)
                 self._connections[node, purpose] = connection
             return connection
 

@@ -27,7 +27,7 @@ def to_kafka_error(error: DoubtError | ReplayError, what: str) -> KafkaError:
 @asynccontextmanager
 async def connect_to_topic(admin: KafkaAdmin, name: str, topic_id: str) -> AsyncIterator[BrokerConnections]:
     """Connections to the brokers of a topic, which are closed afterwards. Raises as `BrokerConnections.load`."""
-    cluster = BrokerConnections(lambda: admin.settings, "target")
+    cluster = BrokerConnections(lambda: admin.settings, "target", admin.expecting_start)
     try:
         await cluster.start()
         await cluster.load([(name, topic_id)])

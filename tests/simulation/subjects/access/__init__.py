@@ -7,5 +7,6 @@ so the checks can demand that a client gets exactly what its User says, at the t
 from tests.simulation.subjects.access.acls import UserAcls
 from tests.simulation.subjects.access.cluster import AccessCluster
 from tests.simulation.subjects.access.rotations import UserRotations
+from tests.simulation.subjects.own_cluster.starts import BrokerStarts
 
-ACCESS = (AccessCluster, UserAcls, UserRotations)
+ACCESS = (AccessCluster, UserAcls, UserRotations, BrokerStarts)

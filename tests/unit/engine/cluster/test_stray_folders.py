@@ -13,12 +13,13 @@ from sluice.engine.cluster.replicas.reassignment import ReplicaMover
 from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodeDecision, NodesView, ObservedCluster
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.erasure.find_key_copies import find_copies
-from sluice.kafka.supervisors import NoSupervisorError, SupervisorError
+from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, SupervisorUnreachableError
 from sluice.manifests import lost_broker_replica_records
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState, NodesUpToDate
+from sluice.plan.cluster.starting_brokers import StartingBrokers
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.replicas.stray_folders import StrayBatch, StrayEvidence, StrayFolder
 from tests.simulation.kafka.log import Partition
@@ -301,3 +302,13 @@ async def test_an_erasure_lists_disks_with_stray_folders_of_its_topic_and_disks_
     assert (await list_places("orders"), await list_places("order")) == (["the disk of broker 2"], [])
     world.disks.error = NoSupervisorError("nothing listens")
     assert await list_places("bills") == ["unchecked disks of broker 2"]
+
+
+@pytest.mark.parametrize(("is_starting", "expected"), [(True, "demo-n-2 is starting"), (False, "can't be reached")])
+async def test_a_supervisor_that_is_out_of_reach_is_an_error_only_after_its_brokers_start(world, is_starting, expected):
+    starting = StartingBrokers({2: "demo-n-2"}, {2: MINUTE} if is_starting else {}, frozenset({0, 1, 2}))
+    world.context.clusters.note_starting(CLUSTER, starting)
+    world.disks.error = SupervisorUnreachableError("its pod can't be reached")
+    strays = await reconcile(world, returns=True)
+    assert expected in strays.notes[0]
+    assert not has_replicas_back(world)
