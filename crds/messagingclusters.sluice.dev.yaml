@@ -3004,6 +3004,16 @@ spec:
                     - Replace
                     type: string
                     default: Retain
+                  sickLeader:
+                    description: 'What happens when a broker is a sick leader: it is the only in-sync replica of partitions
+                      that it leads, while its followers are in sync under other leaders. `Alert`: the cluster isn''t `Ready`,
+                      and a person decides. `Restart`: Sluice also restarts the broker after two minutes if other replicas
+                      can take over, and keeps it stopped if it relapses within an hour. Records that only this broker has
+                      acknowledged (`acks=1`) are lost.'
+                    enum:
+                    - Alert
+                    - Restart
+                    type: string
                   uncleanElection:
                     description: Confirmations of unclean leader elections. Each entry allows a single election in one partition,
                       even though the new leader is missing acknowledged records. Without an entry, Sluice never starts an
@@ -4411,6 +4421,53 @@ spec:
                   - leaderEpoch
                   - reason
                   - allowedAt
+                  type: object
+                type: array
+              sickLeaders:
+                description: Brokers that are the only in-sync replica of partitions that they lead, while their followers
+                  are in sync under other leaders.
+                items:
+                  description: A broker that sends heartbeats, but doesn't serve its followers.
+                  properties:
+                    broker:
+                      description: The broker's id.
+                      type: integer
+                      format: int64
+                    since:
+                      description: When Sluice recognized the broker as a sick leader.
+                      type: string
+                  required:
+                  - broker
+                  - since
+                  type: object
+                type: array
+              sickLeaderStops:
+                description: The latest stops that Sluice made because `spec.failover.sickLeader` is `Restart`.
+                items:
+                  description: A stop of a sick leader that Sluice made by itself.
+                  properties:
+                    broker:
+                      description: The broker's id.
+                      type: integer
+                      format: int64
+                    at:
+                      description: When Sluice stopped the broker.
+                      type: string
+                    podUid:
+                      description: UID of the pod that Sluice stopped.
+                      type: string
+                    generation:
+                      description: The cluster's `metadata.generation` at that time.
+                      type: integer
+                      format: int64
+                    keptStopped:
+                      type: boolean
+                      description: True while Sluice keeps the broker stopped.
+                  required:
+                  - broker
+                  - at
+                  - podUid
+                  - generation
                   type: object
                 type: array
               caSecretName:

@@ -38,6 +38,7 @@ from tests.simulation.subjects.retention_episodes import RetentionEpisodes
 from tests.simulation.subjects.reverts import Reverts
 from tests.simulation.subjects.service import ServiceFaults
 from tests.simulation.subjects.shared import SHARED
+from tests.simulation.subjects.sickness import SICKNESS
 from tests.simulation.subjects.small_clusters import SMALL
 from tests.simulation.subjects.standby import STANDBY
 from tests.simulation.subjects.starts import STARTS
@@ -100,6 +101,7 @@ THEMES = {
     "shared": (ExternalCluster, Faults, GitOps, ReplayWorkers, *SHARED),
     "operations": OPERATIONS,
     "production": PRODUCTION,
+    "sickness": SICKNESS,
     "small": SMALL,
     "standby": STANDBY,
     "applications": APPLICATIONS,
@@ -126,6 +128,7 @@ LENGTHS = {
     "renamed_logins": 3,
     "operations": 2,
     "production": 8,
+    "sickness": 1,
     "small": 3,
     "standby": 14,
     "applications": 8,
@@ -138,6 +141,7 @@ _SHARES = {
     "disasters": 1,
     "keys": 1,
     "production": 0,
+    "sickness": 0,
     "small": 0,
     "standby": 4,
     "applications": 8,
@@ -147,9 +151,9 @@ _SHARES = {
 }
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 
-The theme ``production`` has a benchmark and seeds of its own, and ``small`` has only a few different histories. The
-theme ``standby`` is slow too, but its two operators can meet in the most ways. The theme ``applications`` gets many
-turns because a history has only one or two restore points that it puts to the test.
+The theme ``production`` has a benchmark and seeds of its own, and ``sickness`` and ``small`` have only a few different
+histories. The theme ``standby`` is slow too, but its two operators can meet in the most ways. The theme
+``applications`` gets many turns because a history has only one or two restore points that it puts to the test.
 """
 TURNS = tuple(theme for theme in THEMES for _ in range(_SHARES.get(theme, 3)))
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors up to 7."""

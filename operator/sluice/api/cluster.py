@@ -24,7 +24,7 @@ from sluice.api.capabilities import CapabilityStatus
 from sluice.api.certificates import KeysStatus
 from sluice.api.choices import Role as Role
 from sluice.api.external import ExternalCluster
-from sluice.api.failover import Failover, UncleanElectionRecord
+from sluice.api.failover import Failover, SickLeader, SickLeaderStop, UncleanElectionRecord
 from sluice.api.keys import ClusterKeys
 from sluice.api.kind import Kind, printer_column
 from sluice.api.kubernetes import NetworkPolicyPeer
@@ -472,6 +472,15 @@ class MessagingClusterStatus(Status):
     )
     unclean_elections: list[UncleanElectionRecord] = Field(
         default_factory=list, description="Unclean elections that were allowed, and their results."
+    )
+    sick_leaders: list[SickLeader] = Field(
+        default_factory=list,
+        description="Brokers that are the only in-sync replica of partitions that they lead, while their followers are "
+        "in sync under other leaders.",
+    )
+    sick_leader_stops: list[SickLeaderStop] = Field(
+        default_factory=list,
+        description="The latest stops that Sluice made because `spec.failover.sickLeader` is `Restart`.",
     )
     ca_secret_name: str | None = Field(
         default=None, description="Secret with the CA certificate (`ca.crt`) that clients must trust."

@@ -8,7 +8,7 @@ from typing import Annotated
 
 from pydantic import Field
 
-from sluice.api.base import Model, pattern_message
+from sluice.api.base import Model, omit_default, pattern_message
 from sluice.api.duration import milliseconds
 
 _TopicName = Annotated[str, Field(min_length=1, max_length=249)]
@@ -53,6 +53,13 @@ class LostVolume(StrEnum):
     REPLACE = "Replace"
 
 
+class SickLeaderPolicy(StrEnum):
+    """Policy for a broker that sends heartbeats, but doesn't serve its followers."""
+
+    ALERT = "Alert"
+    RESTART = "Restart"
+
+
 class Failover(Model):
     """Policy and confirmations for brokers that don't come back."""
 
@@ -77,6 +84,15 @@ class Failover(Model):
         "soon as enough other nodes store all of its data. Records that existed only on the lost volume "
         "are lost.",
     )
+    sick_leader: SickLeaderPolicy = Field(
+        default=SickLeaderPolicy.ALERT,
+        json_schema_extra=omit_default(),
+        description="What happens when a broker is a sick leader: it is the only in-sync replica of partitions that it "
+        "leads, while its followers are in sync under other leaders. `Alert`: the cluster isn't `Ready`, and a person "
+        "decides. `Restart`: Sluice also restarts the broker after two minutes if other replicas can take over, and "
+        "keeps it stopped if it relapses within an hour. Records that only this broker has acknowledged (`acks=1`) "
+        "are lost.",
+    )
     unclean_election: list[UncleanElection] = Field(
         default_factory=list,
         max_length=100,
@@ -90,6 +106,23 @@ class Failover(Model):
     def patience(self) -> timedelta | None:
         """``replaceAfter`` as a timedelta: the wait before a lost broker's replicas are moved; None for ``Never``."""
         return None if self.replace_after == "Never" else timedelta(milliseconds=milliseconds(self.replace_after))
+
+
+class SickLeader(Model):
+    """A broker that sends heartbeats, but doesn't serve its followers."""
+
+    broker: int = Field(description="The broker's id.")
+    since: str = Field(description="When Sluice recognized the broker as a sick leader.")
+
+
+class SickLeaderStop(Model):
+    """A stop of a sick leader that Sluice made by itself."""
+
+    broker: int = Field(description="The broker's id.")
+    at: str = Field(description="When Sluice stopped the broker.")
+    pod_uid: str = Field(description="UID of the pod that Sluice stopped.")
+    generation: int = Field(description="The cluster's `metadata.generation` at that time.")
+    kept_stopped: bool | None = Field(default=None, description="True while Sluice keeps the broker stopped.")
 
 
 class UncleanElectionRecord(Model):

@@ -51,6 +51,7 @@ class Reason(StrEnum):
     MAJORITY_ON_ONE_MACHINE = "MajorityOnOneMachine"
     TOO_FEW_RACKS = "TooFewRacks"
     ZONES_UNKNOWN = "ZonesUnknown"
+    SICK_LEADER = "SickLeader"
     DISK_FAILED = "DiskFailed"
     DISK_FILLING = "DiskFilling"
     STRAY_FOLDERS = "StrayFolders"

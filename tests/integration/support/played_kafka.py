@@ -188,6 +188,12 @@ class PlayedProbing(ProbeTargets):
     def results_since(self, key: Key, since: datetime) -> dict[int, ProbeResults]:
         return self.found
 
+    def report_failing_writes(self, notify: Callable[[Key], None]) -> None:
+        pass
+
+    def writes_fail_since(self, key: Key) -> datetime | None:
+        return None
+
     def warm_up(self, key: Key, brokers: Iterable[int]) -> None:
         self.warm |= dict.fromkeys(brokers, datetime.max.replace(tzinfo=UTC))
 

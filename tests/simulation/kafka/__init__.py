@@ -88,6 +88,8 @@ metadata restored and disk full.
   answers KAFKA_STORAGE_ERROR. ``brokers[id].most_used_bytes`` is the peak. Without this, a disk only tells its size.
 - ``fall_behind(node, places, missing_bytes=)`` takes followers out of sync until ``catch_up(node)``. With
   ``catches_up_slowly``, so does a stop of their broker.
+- ``refusing_leaders`` serve no followers, and ``stalled_followers`` fetch nothing, but both send heartbeats. Writes
+  then time out until ``shrink_isrs()`` drops the followers. ``produce_without_waiting`` adds what a failover loses.
 - A broker with ``cordoned.log.dirs`` gets no new partitions, and no assignment may include it, even if it has the
   replica. A broker that is down stays as it was (``is_cordoned``). ``unregistered_configs`` has what removed ones left.
 - ``brokers[id].strays``: the folders of replicas that were moved or deleted while the broker was down.

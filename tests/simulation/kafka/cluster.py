@@ -112,6 +112,8 @@ class Kafka(
         self.disks_fill_up = False
         self.copies_slowly = False
         self.catches_up_slowly = False
+        self.refusing_leaders = set()
+        self.stalled_followers = set()
         self.stopped_controllers = {}
         self.active_controller = None
         self.last_metadata = None

@@ -45,6 +45,10 @@ class Partition:
         """The bytes that replicas lack which are out of sync, by broker."""
         self.eligible = set()
         """Replicas that are out of sync, but have every acknowledged record."""
+        self.unfetched_since = None
+        """The time of the first write that a follower in sync hasn't fetched."""
+        self.unreplicated = 0
+        """The number of records beyond ``end`` that only the leader has."""
         self.extra_bytes = 0
         """Room that it takes on a disk besides its batches, so that a test needs no gigabytes of records."""
         self.elected = replicas[0]
@@ -99,6 +103,8 @@ class Partition:
         """
         if self.moving and node in self.moving[0]:
             return self.start
+        if node == self.elected:
+            return self.end + self.unreplicated
         end, missing = self.end, self.behind.get(node, 0)
         for batch in reversed(self.batches):
             if missing <= 0:

@@ -6,6 +6,9 @@ from typing import NamedTuple
 
 from tests.simulation.kafka.errors import RefusalError
 
+_LAG_SECONDS = 30
+"""The default of ``replica.lag.time.max.ms``."""
+
 
 class Stray(NamedTuple):
     """The folder of a replica that was taken from a broker while it was down. Kafka never deletes it."""
@@ -74,6 +77,7 @@ class ReplicationActs:
         if leader != partition.elected:
             partition.last_leader, partition.elected = partition.elected, leader
             partition.leader_epoch += 1
+            partition.unreplicated, partition.unfetched_since = 0, None
         if leader is None and serving and partition.topic.setting("unclean.leader.election.enable").lower() == "true":
             self.elect_any_replica(partition)
 
@@ -104,8 +108,37 @@ class ReplicationActs:
         if not self.is_serving(node):
             return
         for partition in self.list_partitions(node):
-            if node in partition.behind and partition.leader is not None:
+            if node in partition.behind and partition.leader is not None and self._can_fetch(partition, node):
                 del partition.behind[node]
+                self.elect(partition)
+
+    def _can_fetch(self, partition, node):
+        return partition.elected not in self.refusing_leaders and node not in self.stalled_followers
+
+    def _list_unfetching(self, partition):
+        return [node for node in partition.isr if node != partition.elected and not self._can_fetch(partition, node)]
+
+    def awaits_followers(self, partition):
+        """Whether a write now waits for a follower that is in sync but doesn't fetch. Its time to lag then begins."""
+        if not (self.refusing_leaders or self.stalled_followers) or not self._list_unfetching(partition):
+            partition.unfetched_since = None
+            return False
+        partition.unfetched_since = partition.unfetched_since or self.now()
+        return True
+
+    def produce_without_waiting(self, partition):
+        """A write with ``acks=1``, as far as it isn't replicated. It only counts, and has no batch."""
+        if partition.leader is None:
+            return
+        is_pending = self.awaits_followers(partition) or len(partition.isr) < partition.min_isr
+        partition.unreplicated = partition.unreplicated + 1 if is_pending else 0
+
+    def shrink_isrs(self):
+        """Drop the followers that haven't fetched a write for too long. In an idle partition, they remain in sync."""
+        for partition in self.list_partitions():
+            if partition.unfetched_since and self.now() - partition.unfetched_since >= _LAG_SECONDS:
+                partition.behind |= dict.fromkeys(self._list_unfetching(partition), 0)
+                partition.unfetched_since = None
                 self.elect(partition)
 
     def reassign(self, name, index, replicas):

@@ -172,6 +172,8 @@ class TopicActs:
             raise RefusalError("NOT_LEADER_OR_FOLLOWER")
         if len(partition.isr) < partition.min_isr:
             raise RefusalError("NOT_ENOUGH_REPLICAS")
+        if self.awaits_followers(partition):
+            raise RefusalError("REQUEST_TIMED_OUT")
         if self.disks_fill_up:
             self.take_disk_space(partition, batch.size)
         if transaction is not None:

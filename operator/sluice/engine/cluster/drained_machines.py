@@ -57,7 +57,7 @@ class PausesForDrains:
         paused_since = self._paused_since.pop(objects.cluster.key, None)
         if not isinstance(step, RestartNode | AdvanceNode) or kafka.state is None:
             return decided
-        if not step.node.is_working or step.node.is_broken or decided.delays_evictions(kafka):
+        if not step.node.is_working or step.node.is_broken or step.node.sick_since or decided.delays_evictions(kafka):
             return decided
         wait = await self._plan_wait(objects, step.node, decided.view.nodes, kafka.state, paused_since)
         return decided if wait is None else replace(decided, step=wait)

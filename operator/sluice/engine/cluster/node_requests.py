@@ -26,6 +26,7 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
 from sluice.plan.admission_of_request_annotations import annotations_of
+from sluice.plan.cluster.failover.sick_leader_stops import find_kept_stop
 from sluice.plan.cluster.node_requests.audit import build_restart_entry, list_drain_entries
 from sluice.plan.cluster.node_requests.restart import NodePod, describe_request, read_request, track_pod, track_return
 from sluice.plan.cluster.restart_gate import NodeHealth, RestartNode, RestartWait, plan_requested_restart
@@ -162,11 +163,15 @@ def _read_status(status: MessagingClusterStatus) -> NodeRequestsView:
 
 
 def _read_pods(objects: ClusterObjects) -> dict[int, NodePod]:
+    """The nodes that are meant to run, and the sick leader that Sluice keeps stopped, which a request starts."""
     pods = {}
+    kept = find_kept_stop(objects.cluster.status.sick_leader_stops)
     for body in objects.all("StatefulSet"):
         name = body["metadata"]["name"]
         node = (body["metadata"].get("labels") or {}).get(labels.NODE_ID)
-        if node and body["spec"].get("replicas") != 0:
+        if kept is not None and node == str(kept.broker) and body["spec"].get("replicas") == 0:
+            pods[kept.broker] = NodePod(name, None)
+        elif node and body["spec"].get("replicas") != 0:
             meta = (objects.get("Pod", names.pod(name)) or {}).get("metadata", {})
             pods[int(node)] = NodePod(name, None if "deletionTimestamp" in meta else meta.get("uid"))
     return pods

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.eviction_lock import block_evictions
+from sluice.engine.cluster.failover.sick_leader_stops import check_stop_again, stop_sick_leader
 from sluice.engine.cluster.node_requests import decide_requested_restart, delete_requested_pod
 from sluice.engine.cluster.nodes import delete_unused_files
 from sluice.engine.cluster.objects import ClusterObjects
@@ -24,9 +25,10 @@ DecideUpgrade = Callable[[ObservedCluster, KafkaView], Awaitable[NodeDecision]]
 async def restart_next_node(
     context: Context, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decide: DecideUpgrade
 ) -> NodeDecision:
-    """Take the next step of an upgrade or a rolling restart, or else the requested restart. Return what was done."""
+    """Take the next step of an upgrade or a rolling restart, or else restart a node on request or for its sickness."""
     decided = await _advance_rolling_restart(context, objects, observed, kafka, decide)
     decided = await _restart_on_request(context, objects, observed, kafka, decided)
+    decided = await stop_sick_leader(context, objects, kafka, decided)
     cluster = objects.cluster
     if decided.makes_progress:
         progress: dict[Labels, float] = {(cluster.namespace, cluster.name): context.clock().timestamp()}
@@ -55,7 +57,7 @@ async def _advance_rolling_restart(
     deferred = first
     while isinstance(decided.step, RestartNode | AdvanceNode):
         node = decided.step.node
-        done = await _restart(context, objects, observed, decided, decided.step)
+        done = await _restart(context, objects, observed, kafka, decided, decided.step)
         if done is not None:
             return replace(done, view=first.view)
         deferred = replace(first, step=DeferRestarts(f"Sluice can't restart {node.name}"))
@@ -76,7 +78,7 @@ async def _restart_on_request(
     requested = decide_requested_restart(context, objects, observed, kafka, decided)
     if not (requested.is_requested and isinstance(requested.step, RestartNode)):
         return requested
-    done = await _restart(context, objects, observed, requested, requested.step)
+    done = await _restart(context, objects, observed, kafka, requested, requested.step)
     why = "Kubernetes doesn't accept a change that the restart needs. The cluster's Ready condition has the error"
     return done or replace(decided, request_waits=why)
 
@@ -85,13 +87,15 @@ async def _restart(
     context: Context,
     objects: ClusterObjects,
     observed: ObservedCluster,
+    kafka: KafkaView,
     decided: NodeDecision,
     step: RestartNode | AdvanceNode,
 ) -> NodeDecision | None:
     """Block evictions, write the node's template and delete its pod. Each of these relies on the one before.
 
     Returns:
-        The decision, which is changed to a wait if a pod has gone down in the meantime. None after a refusal.
+        The decision, which is changed to a wait if a pod has gone down in the meantime, or a sick leader has lost its
+        successors. None after a refusal.
     """
     name = step.node.name
     with objects.attempt() as blocking:
@@ -100,6 +104,12 @@ async def _restart(
             return replace(decided, step=RestartWait(why, blocked=False, brief=True))
     if blocking.failed:
         return None
+    if step.node.sick_since is not None and kafka.state is not None:
+        stake = await check_stop_again(step.node, observed.view.nodes, kafka)
+        if isinstance(stake, RestartWait):
+            return replace(decided, step=stake)
+        step = replace(step, notes=[stake, *step.notes])
+        decided = replace(decided, step=step)
     with objects.attempt(name) as restart:
         if not decided.keeps_template:
             await write_template(objects, observed, step, context.clock())

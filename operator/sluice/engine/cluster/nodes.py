@@ -54,6 +54,7 @@ from sluice.plan.cluster.desired_kafka_nodes import (
     first_controllers_problem,
     orphaned_volumes_problem,
 )
+from sluice.plan.cluster.failover.sick_leader_stops import find_kept_stop
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.kafka_container_status import has_sidecars
 from sluice.plan.cluster.listener_security import find_changing_listeners
@@ -331,6 +332,9 @@ class NodeBuilder:
             memory_limit=memory_limit(node.pool),
             owner=self._owner,
         )
+        kept = find_kept_stop(self._cluster.status.sick_leader_stops)
+        if kept is not None and kept.broker == node.id:
+            body = {**body, "spec": {**body["spec"], "replicas": 0}}
         release = hash_release(self._context.settings)
         return revision.stamp_origin(body, asked=hash_pool_spec(spec, node.pool), release=release)
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
-from datetime import datetime
 from functools import partial
 
 from sluice.api.objects import Cluster, Key
@@ -23,6 +22,13 @@ from sluice.engine.cluster.drained_machines import PausesForDrains
 from sluice.engine.cluster.eviction_lock import read_budget
 from sluice.engine.cluster.external import SLOWED_USERS_SECONDS, KafkaSurveyor, SlowedUsers, report_external
 from sluice.engine.cluster.failover.lost_kubernetes_nodes import recover_lost_nodes
+from sluice.engine.cluster.failover.sick_leader_stops import (
+    announce_eviction,
+    report_sick_leaders,
+    start_needed_broker,
+    track_stops,
+)
+from sluice.engine.cluster.failover.sick_leaders import SickLeaderWatch
 from sluice.engine.cluster.kafka_admin_steps import RunningKafka
 from sluice.engine.cluster.keys.broker_certificate_secrets import ShakeHands
 from sluice.engine.cluster.keys.expiry_metrics import export_stored_expiry
@@ -117,6 +123,7 @@ class ClusterReconciler:
         self._data = ClusterData(context)
         self._kafka = RunningKafka(context, probing)
         self._watches = UpgradeWatches(context, read)
+        self._sick_leaders = SickLeaderWatch(context, probing)
         self._pauses = PausesForDrains(context)
         self._recoveries = RecoveryWatches(context.index, context.clock, read_recovery)
         self._strays = StrayFolderCleaner(context)
@@ -131,6 +138,13 @@ class ClusterReconciler:
         self._slowed = SlowedUsers(context)
         self._restores = ClusterRestores(context)
         context.index.subscribe(self._on_index_change)
+        probing.report_failing_writes(self._on_failing_writes)
+
+    def _on_failing_writes(self, key: Key) -> None:
+        """Look for a sick leader now, instead of at the next reconciliation of a cluster that seems ready."""
+        cluster: Cluster | None = self._context.index.resource(key)
+        if cluster is not None and cluster.spec.external is None:
+            self._context.enqueue(key)
 
     def _on_index_change(self, key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
         """Stop all writes to a cluster that turns read-only: with a spec that can't be read, it isn't reconciled."""
@@ -241,12 +255,13 @@ class ClusterReconciler:
         # Update Kafka's own state, and restart at most one node.
         kafka = await self._kafka.sync(cluster, objects, observed)
         view = mark_idle_nodes(objects, observed.view, kafka.state, kafka.away, context.clock())
-        observed = replace(observed, view=view)
+        observed, kafka = await self._sick_leaders.observe(objects, replace(observed, view=view), kafka)
 
         decide = partial(self._decide_restart, cluster, objects)
         decided = await restart_next_node(context, objects, observed, kafka, decide)
+        await start_needed_broker(context, objects, observed.view.nodes, kafka)
         # Repair and move data.
-        async with _update_budget(objects, observed, kafka, decided, context.clock()):
+        async with _update_budget(context, objects, observed, kafka, decided):
             lost = await objects.attempt_step(recover_lost_nodes(context, cluster, objects, observed, kafka), [])
             cluster = await delete_requested_strays(context, cluster, kafka, self._strays.reset)
             strays = await self._clean_strays(cluster, objects, observed, kafka, decided)
@@ -271,6 +286,7 @@ class ClusterReconciler:
             leaders_misplaced=misplaced,
             notes=[*self._list_notes(objects, observed, kafka), *requests.notes, *strays.notes],
             strays=strays,
+            sick=report_sick_leaders(context, objects, kafka, decided),
             growth=growth,
             bootstrap=bootstrap,
         )
@@ -279,7 +295,7 @@ class ClusterReconciler:
         report = replace(report, closure=await check_closure(context, cluster, has_kafka=report.has_kafka))
         await self._write(cluster, report)
         is_measuring = await self._answer_previews(cluster, objects, report)
-        again = min(report.requeue_after(), observed.keys.again, requests.again)
+        again = min(report.requeue_after(), observed.keys.again, requests.again, report.sick.again)
         return Outcome(requeue_after=min(again, MOVES_AGAIN) if is_measuring else again)
 
     async def _load_objects(self, cluster: Cluster) -> ClusterObjects:
@@ -291,6 +307,7 @@ class ClusterReconciler:
         export_stored_expiry(self._context, objects)
         cluster = await record_node_requests(self._context, cluster, objects)
         objects.cluster = keep_running_order(cluster, objects)
+        await track_stops(self._context, objects)
         with objects.attempt():
             await self._data.protect(objects.cluster, objects)
         return objects
@@ -418,7 +435,7 @@ class ClusterReconciler:
 
 @asynccontextmanager
 async def _update_budget(
-    objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision, now: datetime
+    context: Context, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision
 ) -> AsyncIterator[None]:
     """Refuse the evictions that aren't safe before the block, and allow those that have become safe after it.
 
@@ -429,11 +446,12 @@ async def _update_budget(
     if not decided.restarts:
         with objects.attempt():
             busy = decided.delays_evictions(kafka)
-            looser = await restrict_evictions(objects, observed.view.nodes, kafka.state, now, busy=busy)
+            looser = await restrict_evictions(objects, observed.view.nodes, kafka.state, context.clock(), busy=busy)
     yield
     if looser is not None and stopped_node_ids(objects) == stopped:
         with objects.attempt():
-            await allow_evictions(objects, looser)
+            if await announce_eviction(context, objects, observed.view.nodes, kafka, looser):
+                await allow_evictions(objects, looser)
 
 
 def _list_transfers(report: ClusterReport) -> dict[int, Transfer]:

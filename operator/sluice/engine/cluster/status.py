@@ -23,6 +23,7 @@ from sluice.engine.cluster.step_values import (
     NodeDecision,
     ObservedCluster,
     ReplicaProgress,
+    SickLeaderReport,
     StrayFoldersView,
 )
 from sluice.engine.runtime import conditions
@@ -113,6 +114,7 @@ class ClusterReport:
     open_listener_support: Sequence[Condition] = ()
     bootstrap: Sequence[Condition] = ()
     strays: StrayFoldersView = field(default_factory=StrayFoldersView)
+    sick: SickLeaderReport = field(default_factory=SickLeaderReport)
     advice: RebalanceAdviceStatus | None = None
     restore: RestoreResult | None = None
     closure: ClusterClosure | None = None
@@ -166,6 +168,7 @@ class ClusterReport:
     def problems(self) -> list[Problem]:
         """The problems of all steps that keep parts of the spec from being applied, and a rolled-back upgrade."""
         problems = [
+            *self.sick.problems,
             *self.observed.problems,
             *self.observed.keys.problems,
             *self.kafka.problems,
@@ -416,6 +419,8 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         stray_folders=limit_listed_folders(report.strays.entries),
         stray_deletion=before.stray_deletion,
         unclean_elections=list(kafka.elections.records if kafka.elections else before.unclean_elections),
+        sick_leaders=list(report.sick.leaders),
+        sick_leader_stops=list(report.sick.stops),
         ca_secret_name=names.ca_cert_secret(cluster.name),
         logins=kafka.identity.logins or None,
         keys=report.observed.keys.status,

@@ -10,7 +10,7 @@ from typing import Final
 
 from sluice.api.certificates import NOUNS, KeysStatus, Subject
 from sluice.api.cluster import MessagingClusterSpec, NodeStatus
-from sluice.api.failover import UncleanElectionRecord
+from sluice.api.failover import SickLeader, SickLeaderStop, UncleanElectionRecord
 from sluice.api.node_requests import NodeDrain
 from sluice.api.open_listeners import OpenListenerStatus
 from sluice.api.placement import Transfer
@@ -29,7 +29,7 @@ from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, DeferRestarts, RecordUpgrade, SoakNodes
-from sluice.plan.kafka_types import Broker, ClusterDescription, QuorumDescription
+from sluice.plan.kafka_types import Broker, ClusterDescription, QuorumDescription, TopicPartition
 from sluice.plan.problem import Problem
 from sluice.plan.replicas.cordons import ObservedCordons
 from sluice.plan.replicas.drains import DrainRequests
@@ -268,6 +268,31 @@ class UncleanElectionsView:
 
 
 @dataclass(frozen=True)
+class SickLeadersView:
+    """The leaders that are alone in sync. Those that are sick are marked in `NodeState.sick_since`.
+
+    Attributes:
+        partitions: the partitions in which each of them is alone, by broker id.
+        watched_since: since when this operator has seen each of them alone, by broker id.
+        again: seconds until they have to be observed again.
+    """
+
+    partitions: Mapping[int, Sequence[TopicPartition]] = field(default_factory=dict)
+    watched_since: Mapping[int, datetime] = field(default_factory=dict)
+    again: float = math.inf
+
+
+@dataclass(frozen=True)
+class SickLeaderReport:
+    """``status.sickLeaders`` and ``status.sickLeaderStops``, their problems, and the seconds until the next check."""
+
+    leaders: Sequence[SickLeader] = ()
+    stops: Sequence[SickLeaderStop] = ()
+    problems: Sequence[Problem] = ()
+    again: float = math.inf
+
+
+@dataclass(frozen=True)
 class VoterState:
     """The KRaft quorum after all changes of its voters that were possible now.
 
@@ -301,6 +326,7 @@ class KafkaView:
         clearing: as `StrayFoldersView.clearing`.
         may_have_strays: as `StrayFoldersView.may_have_strays`.
         elections: unclean elections; None: as before.
+        sick_leaders: the leaders that are alone in sync.
         features: feature levels that can be raised; None: as before.
         finalized: value of the finalize annotation, once the feature levels are raised.
         problems: parts of the spec that aren't done.
@@ -328,6 +354,7 @@ class KafkaView:
     clearing: frozenset[int] = frozenset()
     may_have_strays: frozenset[int] = frozenset()
     elections: UncleanElectionsView | None = None
+    sick_leaders: SickLeadersView = field(default_factory=SickLeadersView)
     features: Sequence[FeatureChange] | None = None
     finalized: str | None = None
     problems: Sequence[Problem] = ()
@@ -363,6 +390,7 @@ class NodeDecision:
         cold: names of brokers that have just come back, by id: they don't lead partitions until they are warmed up.
         is_requested: the step is the restart that a user has requested, and no part of an upgrade.
         request_waits: why a requested restart has to wait; empty if it doesn't.
+        is_unasked: the step is the stop of a sick leader that Sluice makes by itself.
     """
 
     step: Decision
@@ -370,6 +398,7 @@ class NodeDecision:
     cold: Mapping[int, str] = field(default_factory=dict)
     is_requested: bool = False
     request_waits: str = ""
+    is_unasked: bool = False
 
     @property
     def restarts(self) -> bool:
@@ -402,7 +431,7 @@ class NodeDecision:
     @property
     def calm(self) -> bool:
         """Whether every node is ready or idle, and none is about to be restarted (a watched canary doesn't count)."""
-        if self.is_requested:
+        if self.is_requested or self.is_unasked:
             return False
         return all(member.node.health is NodeHealth.READY or member.node.idle for member in self.view.members) and (
             isinstance(self.step, SoakNodes | DeferRestarts) or not self.view.stale or self.view.rolled_back
@@ -415,7 +444,7 @@ class NodeDecision:
         nodes. They don't wait if the restarts are deferred, paused or rolled back. They also don't wait if a broker is
         gone, or a leaving or drained broker is overdue, because a restart might wait for that broker for ever.
         """
-        if self.is_requested:
+        if self.is_requested or self.is_unasked:
             return False
         are_restarts_paused = isinstance(self.step, DeferRestarts) or (
             isinstance(self.step, SoakNodes) and self.step.paused

@@ -386,12 +386,27 @@ class ProbeMemory:
     def __init__(self, clock: Callable[[], datetime]) -> None:
         self._clock = clock
         self._operations: dict[Key, dict[int, deque[_Operation]]] = {}
+        self._writes_fail_since: dict[Key, dict[int, datetime]] = {}
+        self.on_failing_writes: Callable[[Key], None] = lambda _: None
+        """Called with the cluster when the writes through one of its brokers begin to fail."""
 
     def record(self, cluster: Key, broker: int, name: str, seconds: float | None, trouble: str = "") -> None:
         """Record the duration of one probe operation; ``seconds`` is None if it failed with ``trouble``."""
         brokers = self._operations.setdefault(cluster, {})
         operations = brokers.setdefault(broker, deque(maxlen=REMEMBERED))
         operations.append(_Operation(self._clock(), name, seconds, trouble))
+        if name != "produce":
+            return
+        failing = self._writes_fail_since.setdefault(cluster, {})
+        if seconds is not None:
+            failing.pop(broker, None)
+        elif broker not in failing:
+            failing[broker] = self._clock()
+            self.on_failing_writes(cluster)
+
+    def writes_fail_since(self, cluster: Key) -> datetime | None:
+        """The latest time since which every write through some broker has failed; None if all last writes worked."""
+        return max(self._writes_fail_since.get(cluster, {}).values(), default=None)
 
     def results_since(self, cluster: Key, start: datetime) -> dict[int, ProbeResults]:
         """Measurements of a cluster from ``start`` on, by broker."""
@@ -415,14 +430,17 @@ class ProbeMemory:
         known = self._operations.get(cluster, {})
         for removed in known.keys() - set(brokers):
             del known[removed]
+            self._writes_fail_since.get(cluster, {}).pop(removed, None)
 
     def forget(self, cluster: Key) -> None:
         """Forget a cluster."""
         self._operations.pop(cluster, None)
+        self._writes_fail_since.pop(cluster, None)
 
     def clear(self) -> None:
         """Forget everything."""
         self._operations.clear()
+        self._writes_fail_since.clear()
 
 
 class ProbeTargets:
@@ -450,6 +468,14 @@ class ProbeTargets:
     def results_since(self, key: Key, since: datetime) -> Mapping[int, ProbeResults]:
         """This process's measurements of a cluster's brokers from ``since`` on."""
         return self._prober.memory.results_since(key, since)
+
+    def report_failing_writes(self, notify: Callable[[Key], None]) -> None:
+        """Call ``notify`` with a cluster whenever the probe's writes through one of its brokers begin to fail."""
+        self._prober.memory.on_failing_writes = notify
+
+    def writes_fail_since(self, key: Key) -> datetime | None:
+        """See `ProbeMemory.writes_fail_since`."""
+        return self._prober.memory.writes_fail_since(key)
 
     def warm_up(self, key: Key, brokers: Iterable[int]) -> None:
         """Have the probe send warm-up writes now to brokers that have just started."""

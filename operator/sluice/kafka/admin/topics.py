@@ -269,6 +269,34 @@ class TopicAdmin(RequestChannel):
                     return _candidates(topic, partition)
         return None
 
+    async def describe_all_candidates(self, topics: Sequence[str]) -> dict[TopicPartition, LeaderCandidates]:
+        """As `describe_candidates`, for all partitions of these topics. Topics that don't exist are left out."""
+        found: dict[TopicPartition, LeaderCandidates] = {}
+        for chunk in chunks(sorted(topics)):
+            start: TopicPartition | None = TopicPartition(chunk[0], 0)
+            while start is not None:
+                start = await self._read_candidates([name for name in chunk if name >= start.topic], start, found)
+        return found
+
+    async def _read_candidates(
+        self, topics: Sequence[str], start: TopicPartition, found: dict[TopicPartition, LeaderCandidates]
+    ) -> TopicPartition | None:
+        """Add one page of partitions to ``found``, and return the start of the next page, if there is one."""
+        request_type = DescribeTopicPartitionsRequest
+        request = request_type(
+            topics=[request_type.TopicRequest(name=name) for name in topics],
+            response_partition_limit=_PARTITIONS_A_STEP,
+            cursor=request_type.Cursor(topic_name=start.topic, partition_index=start.partition),
+        )
+        response = await self.read(request, "eligible replicas")
+        for topic in response.topics:
+            if topic.error_code and code_name(topic.error_code) != "UNKNOWN_TOPIC_OR_PARTITION":
+                check_error_code(topic.error_code, f"eligible replicas of {topic.name}")
+            for partition in topic.partitions:
+                found[TopicPartition(topic.name, partition.partition_index)] = _candidates(topic, partition)
+        cursor = response.next_cursor
+        return None if cursor is None else TopicPartition(cursor.topic_name, cursor.partition_index)
+
     async def list_reassignments(self) -> dict[TopicPartition, Reassignment]:
         """Every reassignment that runs."""
         request = ListPartitionReassignmentsRequest(timeout_ms=WRITE_TIMEOUT_MS, topics=None)

@@ -1,7 +1,8 @@
 """The pods of Kafka that Kubernetes may evict, as when a machine is drained.
 
 Kubernetes chooses the pod, so the PodDisruptionBudget is open only while the restart gate would let any one node go
-down. A node that may go down while the others may not is left out of the budget.
+down. A node that may go down while the others may not is left out of the budget. If a sick leader may go down, only
+that node is left out, because its followers have to take over.
 
 A budget can't protect one node more than the others. So it is closed beside a *pinned* node, which wouldn't come back
 with its data, and the nodes on drained machines are left out one at a time.
@@ -19,6 +20,7 @@ from sluice.plan.cluster.restart_gate import (
     NodeHealth,
     NodeState,
     find_lagging_nodes,
+    list_sick_leader_objections,
     list_stop_objections,
     without_idle_probes,
 )
@@ -90,7 +92,8 @@ def plan_budget(
     broken = [node for node in nodes if _is_broken(node) and not _would_lose_data(node)]
     # Without Kafka's state, judge by the pods alone.
     if kafka is None:
-        kept = NO_EVICTIONS if busy else tighten_budget(before, nodes)
+        has_sick_leader = any(node.sick_since is not None for node in nodes)
+        kept = NO_EVICTIONS if busy or has_sick_leader else tighten_budget(before, nodes)
         if kept.is_open or all(node.is_working for node in nodes):
             return kept
         return EvictionBudget(unprotected=_ids(node for node in broken if not _may_await_quorum(node, nodes)))
@@ -115,6 +118,8 @@ def _plan_needed_nodes(
     # Whole partitions can spare any one replica, and nearly all are whole.
     incomplete = [partition for partition in kafka.partitions if not partition.whole]
     kafka = without_idle_probes(replace(kafka, partitions=incomplete), nodes)
+    if not unready and (sick := _find_evictable_sick_leader(nodes, kafka)):
+        return EvictionBudget(unprotected=unused | {sick.id})
     if not unready and not any(list_stop_objections(node, nodes, kafka) for node in needed):
         return EvictionBudget(is_open=True, unprotected=unused)
     # The machine may be why a node lags or is unready. Only one node: two may have records that no third has.
@@ -129,6 +134,11 @@ def _plan_needed_nodes(
         if not list_stop_objections(node, nodes, kafka):
             return EvictionBudget(unprotected=unused | {node.id})
     return EvictionBudget(unprotected=unused)
+
+
+def _find_evictable_sick_leader(nodes: Sequence[NodeState], kafka: KafkaState) -> NodeState | None:
+    sick = (node for node in nodes if node.sick_since is not None and not node.is_pinned)
+    return next((node for node in sick if not list_sick_leader_objections(node, nodes, kafka)), None)
 
 
 def _find_sole_broken_node(unready: Sequence[NodeState], unused: frozenset[int]) -> list[NodeState]:

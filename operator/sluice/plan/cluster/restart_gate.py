@@ -23,6 +23,11 @@ If none of the nodes whose turn it is may stop, the gate tries a lagging node, w
 
 A restart that a user requests for one node passes the same checks, in `plan_requested_restart`.
 
+A *sick leader* (`sluice.plan.cluster.failover.sick_leaders`) is the only in-sync replica of partitions, and waiting
+doesn't change that. A rollback, a requested restart and an eviction may stop it if each of these partitions has an
+eligible replica that can lead instead (`list_sick_leader_objections`). It then goes first, and doesn't wait for nodes
+that Kafka knows to be down.
+
 The gate has no memory. It is called again with a fresh observation before each step, so the operator can be killed at
 any time. The caller has to pass every running node, including those of pools that were removed from the spec. The gate
 waits for each node that isn't ready, unless that node is *idle*, which means that Kafka doesn't depend on it.
@@ -40,7 +45,7 @@ from itertools import chain
 from types import MappingProxyType
 from typing import Final
 
-from sluice.manifests.names import PROBE_TOPIC
+from sluice.manifests.names import PROBE_TOPIC, pod
 from sluice.plan.cluster.failover.termination_message import FullDisk
 from sluice.plan.kafka_types import QuorumDescription, TopicDescription, TopicPartition
 from sluice.plan.text import join_some
@@ -102,6 +107,8 @@ class NodeState:
     """Its pod is ready, but Kafka has fenced the broker for minutes. The probes only open a connection."""
     sick_since: datetime | None = None
     """Since when the broker has been a sick leader: its followers can't stay in sync with it, but can with others."""
+    reverting: bool = False
+    """Its restart takes back an unfinished change, or replaces it by another. Only known beside a sick leader."""
     canary_rank: int = 0
     """Among nodes whose turn it is, the one with the highest rank restarts first, because most clients test it."""
 
@@ -136,6 +143,7 @@ class PartitionState:
     """A partition's replicas, ISR and min ISR, for deciding whether a broker may restart.
 
     ``staying``: replicas that a running reassignment, if any, doesn't remove; ``adding``: those that it adds.
+    ``eligible``: replicas that aren't in sync, but have all committed records (KIP-966); None if they weren't read.
     """
 
     name: TopicPartition
@@ -144,6 +152,7 @@ class PartitionState:
     min_isr: int
     staying: frozenset[int]
     adding: frozenset[int] = frozenset()
+    eligible: frozenset[int] | None = None
 
     @property
     def needed(self) -> int:
@@ -189,6 +198,14 @@ class KafkaState:
     def counts_on(self, node_id: int) -> bool:
         """Whether a node serves as a broker, or is a caught-up voter."""
         return node_id in self.brokers or node_id in self.quorum.caught_up
+
+    def list_alone(self, broker: int) -> list[PartitionState]:
+        """The replicated partitions in which a broker is the only in-sync replica."""
+        return [
+            partition
+            for partition in self.partitions
+            if partition.isr == {broker} and len(partition.replicas - partition.adding) > 1
+        ]
 
 
 @dataclass(frozen=True)
@@ -238,10 +255,21 @@ def plan_restart(
         back: ids of nodes that are being rolled back to their previous revision.
         vetoes: reasons to delay a node's restart for a minute at most, by node id. No other node restarts instead.
     """
-    step = _choose(nodes, kafka and without_idle_probes(kafka, nodes), back)
+    kafka = kafka and without_idle_probes(kafka, nodes)
+    step = (kafka and _choose_sick_leader(nodes, kafka)) or _choose(nodes, kafka, back)
     if isinstance(step, RestartNode) and step.node.id in vetoes:
         return RestartWait([vetoes[step.node.id]], blocked=False, brief=True)
     return step
+
+
+def _choose_sick_leader(nodes: Sequence[NodeState], kafka: KafkaState) -> RestartNode | None:
+    """Restart a sick leader whose change is taken back, if it may stop. That change may be why it is sick."""
+    for node in nodes:
+        if node.sick_since is not None and node.reverting and node.why_stale is not None:
+            verdict = _may_stop_sick_leader(node, nodes, kafka)
+            if not verdict.against:
+                return RestartNode(node, node.why_stale, verdict.notes)
+    return None
 
 
 def _choose(
@@ -341,9 +369,12 @@ def plan_requested_restart(
     nodes = [node if other.id == node.id else other for other in nodes]
     kafka = kafka and without_idle_probes(kafka, nodes)
     is_down = _is_down(node, kafka)
-    if not is_down and (wait := _wait_for_cluster(node, nodes, kafka)):
+    if node.sick_since is not None and kafka is not None:
+        verdict = _may_stop_sick_leader(node, nodes, kafka)
+    elif not is_down and (wait := _wait_for_cluster(node, nodes, kafka)):
         return wait
-    verdict = _may_stop(node, nodes, kafka, down=is_down)
+    else:
+        verdict = _may_stop(node, nodes, kafka, down=is_down)
     if verdict.against:
         return RestartWait(verdict.against, blocked=True)
     if node.id in vetoes:
@@ -402,6 +433,67 @@ def _needs_no_check(node: NodeState, nodes: Sequence[NodeState]) -> bool:
 def list_stop_objections(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState) -> Sequence[str]:
     """The reasons why a working node may not be evicted now; empty if it may."""
     return _may_stop(replace(node, lacks=node.present_lacks), nodes, kafka, down=False).against
+
+
+def list_sick_leader_objections(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState) -> Sequence[str]:
+    """The reasons why a sick leader may not be rolled back, restarted on request or evicted now; empty if it may."""
+    return _may_stop_sick_leader(node, nodes, without_idle_probes(kafka, nodes)).against
+
+
+def list_unasked_stop_objections(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState) -> Sequence[str]:
+    """The reasons why Sluice may not stop a sick leader by itself.
+
+    Unlike a restart that somebody wants, this one doesn't interrupt a quorum or a partition that has nothing to spare.
+    """
+    if against := list_sick_leader_objections(replace(node, lacks=node.present_lacks), nodes, kafka):
+        return against
+    if node.controller and len(kafka.quorum.caught_up - {node.id}) < kafka.quorum.majority:
+        return [f"the controller quorum can't do without {node.name}"]
+    alone = {partition.name for partition in kafka.list_alone(node.id)}
+    paused = [
+        str(partition.name)
+        for partition in kafka.partitions
+        if node.id in partition.isr and partition.name not in alone and partition.name.topic != PROBE_TOPIC
+        if partition.remaining(node.id) < min(partition.min_isr, partition.copies)
+    ]
+    return [f"without {node.name}, these partitions would refuse writes: {join_some(paused)}"] if paused else []
+
+
+def _may_stop_sick_leader(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState) -> _Verdict:
+    """As `_may_stop`, but the partitions in which the node is alone only need an eligible replica to take over."""
+    if node.why_not_restart:
+        return _Verdict([node.why_not_restart])
+    unnoticed = [
+        other
+        for other in nodes
+        if other.id != node.id and (other.stopping or other.health is not NodeHealth.READY)
+        if kafka.counts_on(other.id)
+    ]
+    if unnoticed:
+        return _Verdict([f"{_names(unnoticed)} not ready, and Kafka hasn't detected that yet"])
+    alone = kafka.list_alone(node.id)
+    names = {partition.name for partition in alone}
+    others = _partition_objections(
+        node, replace(kafka, partitions=[partition for partition in kafka.partitions if partition.name not in names])
+    )
+    quorum = _quorum_objections(node, nodes, kafka.quorum) if node.controller else []
+    return _Verdict([*quorum, *_successor_objections(node, alone, kafka.brokers), *others.against], others.notes)
+
+
+def _successor_objections(node: NodeState, alone: Sequence[PartitionState], serving: frozenset[int]) -> list[str]:
+    """Object to stopping a sick leader if one of the partitions in which it is ``alone`` would have no leader."""
+    if any(partition.eligible is None for partition in alone):
+        return [f"Sluice can't read which replicas could lead instead of {node.name}"]
+    stranded = [str(partition.name) for partition in alone if serving.isdisjoint(partition.eligible or ())]
+    if not stranded:
+        return []
+    return [
+        (
+            f"no available replica is eligible to lead {join_some(stranded)} instead of {node.name}. Bring back any "
+            f"broker that is down, or repair {node.name} while it runs. To restart it anyway, delete its pod "
+            f"{pod(node.name)}: those partitions then have no leader until it is back"
+        )
+    ]
 
 
 def find_unused_nodes(absent: Collection[int], kafka: KafkaState) -> frozenset[int]:

@@ -82,6 +82,8 @@ def _observe_node(
         trouble = f"its certificate expired at {certificate_end:%Y-%m-%dT%H:%MZ}, so new connections to it fail"
     elif pod_blocked:
         trouble = objects.delays[node.name]
+    elif pod is None and wanted["spec"].get("replicas") == 0:
+        trouble = "it is stopped"
     elif pod is None and stateful_set is not None:
         trouble = f"it has no pod yet. If this persists, check the Events of StatefulSet {node.name}"
 

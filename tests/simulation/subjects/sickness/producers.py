@@ -1,0 +1,86 @@
+"""Producers with ``acks=all`` and ``acks=1``, and the followers that copy their records if they can."""
+
+from tests.simulation.kafka.errors import RefusalError
+from tests.simulation.subject import Subject
+from tests.simulation.subjects.sickness.cluster import STEP_SECONDS
+
+TOPIC = "orders"
+
+
+class Producers(Subject):
+    """Writes to the ``topics`` in each step of time.
+
+    Attributes:
+        is_busy: a function of a partition that tells whether producers write to it.
+        makes_sick: a function of a process that tells whether it refuses its followers.
+        backlogs: the bytes that a follower copies in each step, by partition and follower.
+        refused_since: the time of the first refused write of the present outage; None while all writes succeed.
+    """
+
+    name = "producers"
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        self._cluster, self._kafka = simulation.cluster, simulation.kafka
+        self.topics = [TOPIC]
+        self.reset()
+        self._timer = None
+
+    def reset(self):
+        self.is_busy = lambda _: True
+        self.makes_sick = lambda _: False
+        self.backlogs = {}
+        self.refused_since = None
+        self._kafka.stalled_followers.clear()
+
+    def prepare(self):
+        self._cluster.nodes.on_change.append(lambda _: self._find_sick())
+
+    def begin(self):
+        self._kafka.create_topic(TOPIC, len(self._kafka.brokers), {"min.insync.replicas": 2}, replicas=3)
+
+    def start(self):
+        self._step()
+
+    def stop(self):
+        if self._timer is not None:
+            self._timer.cancel()
+
+    def heal(self):
+        self.stop()
+
+    def _find_sick(self):
+        self._kafka.refusing_leaders = {
+            process.id for process in self._cluster.nodes.processes.values() if self.makes_sick(process)
+        }
+
+    def _step(self):
+        kafka = self._kafka
+        self._find_sick()
+        kafka.shrink_isrs()
+        self._copy()
+        busy = [one for name in self.topics for one in kafka.topics[name].partitions if self.is_busy(one)]
+        if all([self._write(partition) for partition in busy]):  # noqa: C419 - each partition gets its write
+            self.refused_since = None
+        elif self.refused_since is None:
+            self.refused_since = self.simulation.now
+        self._timer = self._cluster.later(STEP_SECONDS, self._step)
+
+    def _copy(self):
+        self._kafka.finish_reassignments()
+        for (partition, node), size in list(self.backlogs.items()):
+            partition.behind[node] -= size
+            if partition.behind[node] <= 0:
+                del self.backlogs[partition, node]
+        behind = {node for _, node in self.backlogs}
+        for process in self._cluster.nodes.processes.values():
+            if process.timer is None and process.id not in behind:
+                self._kafka.catch_up(process.id)
+
+    def _write(self, partition):
+        self._kafka.produce_without_waiting(partition)
+        try:
+            self._kafka.produce(*partition.place, "a record")
+        except RefusalError:
+            return False
+        return True
