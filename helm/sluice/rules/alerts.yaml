@@ -248,7 +248,7 @@ groups:
       - alert: SluiceObjectNotReady
         expr: |
           max by (kind, namespace, name) (
-            sluice_object_ready{kind!="ReplayJob", reason!~"Rolling|RollBlocked|Upgrad.*"} == 0
+            sluice_object_ready{kind!="ReplayJob", reason!~"Rolling|RollBlocked|Upgrad.*|SickLeader"} == 0
             unless sluice_object_ready{kind!="Erasure", reason="Standby"}
             unless (
               sluice_object_ready{kind="MessagingCluster", reason="Restoring"}
@@ -285,6 +285,18 @@ groups:
             The alerts that depend on this check can't fire. The message of the object's {{ $labels.type }} condition
             explains the cause.
           runbook_url: docs/runbooks/SluiceCheckUnknown.md
+      - alert: SluiceSickLeader
+        expr: max by (kind, namespace, name) (sluice_object_ready{kind="MessagingCluster", reason="SickLeader"} == 0)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a leader doesn't serve its followers"
+          description: >-
+            A broker sends heartbeats, but is the only in-sync replica of partitions that it leads, so they refuse
+            writes with acks=all. Restart that broker with `kubectl sluice node restart`. The alert also fires while
+            Sluice keeps such a broker stopped. The message of the cluster's Ready condition names the broker.
+          runbook_url: docs/runbooks/SluiceSickLeader.md
       - alert: SluiceRollStuck
         expr: |
           max by (kind, namespace, name) (

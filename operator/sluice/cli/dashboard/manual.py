@@ -59,6 +59,7 @@ RUNBOOKS: Final = {
         Reason.REGISTRY_REFUSED,
     ),
     "SluiceSchemaRegistryUnreachable": (Reason.REGISTRY_UNREACHABLE,),
+    "SluiceSickLeader": (Reason.SICK_LEADER,),
     "SluiceStrayFoldersKept": (Reason.STRAY_FOLDERS,),
     "SluiceUnconsumedAtRisk": (Reason.UNCONSUMED_AT_RISK,),
     "SluiceVolumesCannotGrow": (

@@ -125,6 +125,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.CERTIFICATE_REFUSED: Advice(Severity.ERROR, "the new certificate or CA; the current one remains in use"),
     Reason.WAITING_FOR_CERTIFICATE: Advice(Severity.WARNING, "the new certificate or CA", transient=True),
     Reason.MACHINE_LOST: Advice(Severity.ERROR, "rolling restarts, upgrades, and partitions on these nodes"),
+    Reason.SICK_LEADER: Advice(Severity.ERROR, "writes to the partitions that this broker leads", _PODS),
     Reason.DISK_FAILED: Advice(Severity.ERROR, "rolling restarts, upgrades, and partitions on these nodes", _PODS),
     Reason.NODE_CANNOT_RESTART: Advice(Severity.ERROR, "restarts and evictions of these nodes", _CLAIMS),
     Reason.UNCLEAN_ELECTION: Advice(Severity.WARNING, "reads and writes of the partition", _PODS),

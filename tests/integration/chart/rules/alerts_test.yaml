@@ -332,6 +332,23 @@ tests:
         exp_samples:
           - labels: '{severity="warning", kind="MessagingCluster", namespace="demo", name="kafka"}'
             value: 1
+  - name: 'a sick leader is told at once, and by no other alert on readiness'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="kafka",reason="SickLeader"}'
+        values: '_x5 0x80'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="fine",reason="Ready"}'
+        values: '1x85'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceSickLeader", alertstate="firing"})
+        eval_time: 5m
+      - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceSickLeader", alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", name="kafka"}'
+            value: 1
+      - expr: count by (alertname) (ALERTS{alertname=~"SluiceObjectNotReady|SluiceRollStuck", alertstate="firing"})
+        eval_time: 80m
   - name: 'replicas that are moved, slowly in one cluster and not at all in the other'
     interval: 1m
     input_series:
