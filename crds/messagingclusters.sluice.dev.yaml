@@ -2659,9 +2659,9 @@ spec:
                     properties:
                       soakSeconds:
                         default: 60
-                        description: How many seconds Sluice observes upgraded nodes after they become ready. This applies
-                          to the first node, and also to the first broker if the first node isn't a broker. Set 0 to skip
-                          the pause and the analysis.
+                        description: How many seconds Sluice observes upgraded nodes after they have caught up and lead their
+                          partitions again. This applies to the first node, and also to the first broker if the first node
+                          isn't a broker. Set 0 to skip the pause and the analysis.
                         maximum: 604800
                         minimum: 0
                         type: integer
@@ -2685,8 +2685,8 @@ spec:
                               description: Percentage of all brokers, rounded up; at least one broker is upgraded.
                               format: int32
                             soakSeconds:
-                              description: How many seconds Sluice observes upgraded nodes after they become ready. Set 0
-                                to skip the pause and the analysis.
+                              description: How many seconds Sluice observes upgraded nodes after they have caught up and lead
+                                their partitions again. Set 0 to skip the pause and the analysis.
                               maximum: 604800
                               minimum: 0
                               type: integer
@@ -2702,8 +2702,9 @@ spec:
                       soakSeconds: 60
                   soakSeconds:
                     default: 60
-                    description: How many seconds Sluice observes upgraded nodes after they become ready. This final observation
-                      period (soak) starts when all nodes are upgraded. Set 0 to skip the pause and the analysis.
+                    description: How many seconds Sluice observes upgraded nodes after they have caught up and lead their
+                      partitions again. This final observation period (soak) starts when all nodes are upgraded. Set 0 to
+                      skip the pause and the analysis.
                     maximum: 604800
                     minimum: 0
                     type: integer
@@ -2750,7 +2751,8 @@ spec:
                       maxLatencyPercent:
                         default: 300
                         description: Maximum median latency through an upgraded broker, as a percentage of the median through
-                          the brokers that aren't upgraded, in the same period. Medians below 50 ms always pass.
+                          the brokers that aren't upgraded, in the same period, or of its own median before the upgrade if
+                          that was higher. Medians below 50 ms always pass.
                         maximum: 1000000
                         minimum: 100
                         type: integer
@@ -2767,7 +2769,7 @@ spec:
                             default: 10
                             description: Minimum percentage of time that the request handlers of an upgraded node must be
                               idle, as in Kafka's `RequestHandlerAvgIdlePercent`. A node also passes if it performs about
-                              as well as the nodes that aren't upgraded yet.
+                              as well as the nodes that aren't upgraded yet, or as it did itself before the upgrade.
                             maximum: 100
                             minimum: 0
                             type: integer
@@ -2775,7 +2777,8 @@ spec:
                           maxGcPercent:
                             default: 20
                             description: Maximum percentage of time that an upgraded node may spend in garbage collection.
-                              A node also passes if it performs about as well as the nodes that aren't upgraded yet.
+                              A node also passes if it performs about as well as the nodes that aren't upgraded yet, or as
+                              it did itself before the upgrade.
                             maximum: 100
                             minimum: 0
                             type: integer
@@ -2783,9 +2786,9 @@ spec:
                           maxPercentOfOthers:
                             default: 300
                             description: Maximum load of an upgraded node, as a percentage of the median load of nodes with
-                              the same roles that aren't upgraded yet. Sluice compares the busy time of the request handlers
-                              if they are busy more than half of the time. It compares the time spent in garbage collection
-                              if that exceeds 5 %.
+                              the same roles that aren't upgraded yet, or of its own load before the upgrade if that was higher.
+                              Sluice compares the busy time of the request handlers if they are busy more than half of the
+                              time. It compares the time spent in garbage collection if that exceeds 5 %.
                             maximum: 1000000
                             minimum: 100
                             type: integer
@@ -2796,6 +2799,15 @@ spec:
                           minIdlePercent: 10
                           maxGcPercent: 20
                           maxPercentOfOthers: 300
+                      clients:
+                        description: Whether upgraded brokers are also judged by what happens to the cluster's own clients.
+                        properties:
+                          enabled:
+                            description: Whether Sluice pauses or rolls back an upgrade if the upgraded brokers refuse clients,
+                              or if busy partitions and groups stop on them. Sluice samples the clients for up to a minute
+                              before the first broker restarts.
+                            type: boolean
+                        type: object
                       prometheus:
                         description: Your own Prometheus queries, which an upgrade must also pass.
                         properties:
@@ -5088,7 +5100,7 @@ spec:
                     type: integer
                     format: int64
                   baseline:
-                    description: Latency and load measured on nodes that weren't upgraded yet, if available.
+                    description: Latency, load and clients measured on nodes that weren't upgraded yet, if available.
                     properties:
                       latencyMillis:
                         additionalProperties:
@@ -5108,7 +5120,94 @@ spec:
                           format: int64
                         description: Median percentage of time spent in garbage collection, by node role.
                         type: object
+                      sampledAt:
+                        type: string
+                        description: When Sluice sampled the nodes and their clients.
+                      nodes:
+                        description: Measurements of each node.
+                        items:
+                          description: Measurements of one node before its upgrade.
+                          properties:
+                            id:
+                              description: Kafka's node id.
+                              type: integer
+                              format: int64
+                            latencyMillis:
+                              additionalProperties:
+                                type: integer
+                                format: int64
+                              description: Median latency of the probe through this broker, by operation.
+                              type: object
+                            busyPercent:
+                              type: integer
+                              description: Percentage of time that request handlers were busy.
+                              format: int64
+                            gcPercent:
+                              type: integer
+                              description: Percentage of time spent in garbage collection.
+                              format: int64
+                            failuresPerHour:
+                              additionalProperties:
+                                type: integer
+                                format: int64
+                              type: object
+                              description: Failed logins, closed connections and error responses of the broker's clients in
+                                an hour, by listener or request. Not set if the broker's counters weren't read.
+                            canaryRank:
+                              type: integer
+                              description: How well clients would test this broker. Sluice prefers the broker with the highest
+                                rank as the canary.
+                              format: int64
+                          required:
+                          - id
+                          type: object
+                        type: array
+                      steadyOffsets:
+                        items:
+                          description: Offsets in one topic that have grown in every sample.
+                          properties:
+                            topic:
+                              description: The topic.
+                              type: string
+                            group:
+                              type: string
+                              description: The consumer group that commits the offsets. Not set for the topic's end offsets.
+                            partitions:
+                              description: Numbers of the partitions.
+                              items:
+                                type: integer
+                                format: int64
+                              type: array
+                          required:
+                          - topic
+                          - partitions
+                          type: object
+                        type: array
+                        description: The offsets that Sluice expects to keep growing. Not set if the clients weren't sampled.
                     type: object
+                  soak:
+                    description: Progress of the running soak.
+                    properties:
+                      since:
+                        type: string
+                        description: Since when all upgraded nodes have been serving clients. Not set while the clock is stopped.
+                      earlierSeconds:
+                        default: 0
+                        description: Seconds of this soak that passed before the clock stopped.
+                        type: integer
+                        format: int64
+                    type: object
+                  clients:
+                    type: string
+                    description: 'Result of the check of clients in the last soak that passed: which clients tested the upgraded
+                      brokers, that none did, or why Sluice didn''t check them.'
+                  clientsFailingSince:
+                    type: string
+                    description: Since when the upgrade has been paused because clients fail on upgraded brokers.
+                  clientFailuresAccepted:
+                    type: boolean
+                    description: True if failures of clients don't stop this upgrade, because you accepted them with the annotation
+                      `sluice.dev/upgrade-accept`.
                   evidence:
                     description: Why the upgrade was rolled back.
                     items:
@@ -5126,6 +5225,12 @@ spec:
                 - target
                 - what
                 - startedAt
+                type: object
+              changedSettings:
+                additionalProperties:
+                  type: string
+                description: When Sluice last changed each dynamic Kafka setting on the running brokers. If clients fail during
+                  an upgrade, the message lists the recent changes, because they can take effect at a restart.
                 type: object
               features:
                 description: Feature levels that can be raised after an upgrade. Until they are raised, you can return to

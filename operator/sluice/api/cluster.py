@@ -502,6 +502,11 @@ class MessagingClusterStatus(Status):
         description="True if a standby has replaced this cluster, for as long as the cluster remains closed.",
     )
     upgrade: UpgradeStatus | None = Field(default=None, description="Status of the latest upgrade.")
+    changed_settings: dict[str, str] = Field(
+        default_factory=dict,
+        description="When Sluice last changed each dynamic Kafka setting on the running brokers. If clients fail "
+        "during an upgrade, the message lists the recent changes, because they can take effect at a restart.",
+    )
     features: list[FeatureChange] = Field(
         default_factory=list,
         description="Feature levels that can be raised after an upgrade. Until they are raised, you can return to the "

@@ -40,6 +40,7 @@ class Reason(StrEnum):
     NODE_CANNOT_RESTART = "NodeCannotRestart"
     UPGRADING = "Upgrading"
     UPGRADE_PAUSED = "UpgradePaused"
+    CLIENTS_FAILING = "ClientsFailing"
     UPGRADE_ROLLING_BACK = "UpgradeRollingBack"
     UPGRADE_ROLLED_BACK = "UpgradeRolledBack"
     FINALIZED = "Finalized"

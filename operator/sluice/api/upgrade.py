@@ -11,10 +11,12 @@ from sluice.api.upgrade_analysis import Analysis
 
 RETRY_ANNOTATION = f"{GROUP}/upgrade-retry"
 """A new token in it lets an upgrade be tried again that was rolled back."""
+ACCEPT_ANNOTATION = f"{GROUP}/upgrade-accept"
+"""It accepts the failures of clients in the one upgrade whose ``startedAt`` it repeats, and in its retry."""
 FINALIZE_ANNOTATION = f"{GROUP}/upgrade-finalize"
 """A new token in it raises the feature levels that upgrades have left."""
 
-_SOAK = "How many seconds Sluice observes upgraded nodes after they become ready"
+_SOAK = "How many seconds Sluice observes upgraded nodes after they have caught up and lead their partitions again"
 
 
 class Step(Model):
@@ -163,6 +165,47 @@ class UpgradedNode(Model):
     )
 
 
+class SoakProgress(Model):
+    """The clock of the running soak, which stops while an upgraded node restarts."""
+
+    since: str | None = Field(
+        default=None,
+        description="Since when all upgraded nodes have been serving clients. Not set while the clock is stopped.",
+    )
+    earlier_seconds: int = Field(default=0, description="Seconds of this soak that passed before the clock stopped.")
+
+
+class NodeBaseline(Model):
+    """Measurements of one node before its upgrade."""
+
+    id: int = Field(description="Kafka's node id.")
+    latency_millis: dict[str, int] = Field(
+        default_factory=dict, description="Median latency of the probe through this broker, by operation."
+    )
+    busy_percent: int | None = Field(default=None, description="Percentage of time that request handlers were busy.")
+    gc_percent: int | None = Field(default=None, description="Percentage of time spent in garbage collection.")
+    failures_per_hour: dict[str, int] | None = Field(
+        default=None,
+        description="Failed logins, closed connections and error responses of the broker's clients in an hour, by "
+        "listener or request. Not set if the broker's counters weren't read.",
+    )
+    canary_rank: int | None = Field(
+        default=None,
+        description="How well clients would test this broker. Sluice prefers the broker with the highest rank as the "
+        "canary.",
+    )
+
+
+class SteadyOffsets(Model):
+    """Offsets in one topic that have grown in every sample."""
+
+    topic: str = Field(description="The topic.")
+    group: str | None = Field(
+        default=None, description="The consumer group that commits the offsets. Not set for the topic's end offsets."
+    )
+    partitions: list[int] = Field(description="Numbers of the partitions.")
+
+
 class UpgradeBaseline(Model):
     """Measurements of nodes without the upgrade. Upgraded nodes that do no worse pass, even beyond an absolute limit."""
 
@@ -174,6 +217,12 @@ class UpgradeBaseline(Model):
     )
     gc_percent: dict[str, int] = Field(
         default_factory=dict, description="Median percentage of time spent in garbage collection, by node role."
+    )
+    sampled_at: str | None = Field(default=None, description="When Sluice sampled the nodes and their clients.")
+    nodes: list[NodeBaseline] = Field(default_factory=list, description="Measurements of each node.")
+    steady_offsets: list[SteadyOffsets] | None = Field(
+        default=None,
+        description="The offsets that Sluice expects to keep growing. Not set if the clients weren't sampled.",
     )
 
 
@@ -221,7 +270,21 @@ class UpgradeStatus(Model):
         default=0, description="Number of upgraded nodes at the end of the last successful observation period (soak)."
     )
     baseline: UpgradeBaseline | None = Field(
-        default=None, description="Latency and load measured on nodes that weren't upgraded yet, if available."
+        default=None, description="Latency, load and clients measured on nodes that weren't upgraded yet, if available."
+    )
+    soak: SoakProgress | None = Field(default=None, description="Progress of the running soak.")
+    clients: str | None = Field(
+        default=None,
+        description="Result of the check of clients in the last soak that passed: which clients tested the upgraded "
+        "brokers, that none did, or why Sluice didn't check them.",
+    )
+    clients_failing_since: str | None = Field(
+        default=None, description="Since when the upgrade has been paused because clients fail on upgraded brokers."
+    )
+    client_failures_accepted: bool | None = Field(
+        default=None,
+        description="True if failures of clients don't stop this upgrade, because you accepted them with the "
+        f"annotation `{ACCEPT_ANNOTATION}`.",
     )
     evidence: list[str] = Field(default_factory=list, description="Why the upgrade was rolled back.")
     withdrawn: bool | None = Field(

@@ -6,7 +6,7 @@ from typing import Final
 
 from pydantic import Field
 
-from sluice.api.base import SPACES, Model, SecretKeyReference, cel, pattern_message, rules
+from sluice.api.base import SPACES, Model, SecretKeyReference, cel, omit_default, pattern_message, rules
 
 PLACEHOLDERS: Final = ("pod", "node", "others", "namespace", "cluster")
 """Placeholders that a query may use in double braces."""
@@ -28,22 +28,36 @@ class LoadLimits(Model):
         le=100,
         description="Minimum percentage of time that the request handlers of an upgraded node must be idle, as in "
         "Kafka's `RequestHandlerAvgIdlePercent`. A node also passes if it performs about as well as the "
-        "nodes that aren't upgraded yet.",
+        "nodes that aren't upgraded yet, or as it did itself before the upgrade.",
     )
     max_gc_percent: int = Field(
         default=20,
         ge=0,
         le=100,
         description="Maximum percentage of time that an upgraded node may spend in garbage collection. A node also "
-        "passes if it performs about as well as the nodes that aren't upgraded yet.",
+        "passes if it performs about as well as the nodes that aren't upgraded yet, or as it did itself before the "
+        "upgrade.",
     )
     max_percent_of_others: int = Field(
         default=300,
         ge=100,
         le=1_000_000,
         description="Maximum load of an upgraded node, as a percentage of the median load of nodes with the same roles "
-        "that aren't upgraded yet. Sluice compares the busy time of the request handlers if they are busy "
+        "that aren't upgraded yet, or of its own load before the upgrade if that was higher. "
+        "Sluice compares the busy time of the request handlers if they are busy "
         "more than half of the time. It compares the time spent in garbage collection if that exceeds 5 %.",
+    )
+
+
+class ClientAnalysis(Model):
+    """The check of upgraded brokers by what happens to the cluster's own clients."""
+
+    enabled: bool = Field(
+        default=True,
+        description="Whether Sluice pauses or rolls back an upgrade if the upgraded brokers refuse clients, or if busy "
+        "partitions and groups stop on them. Sluice samples the clients for up to a minute before the first broker "
+        "restarts.",
+        json_schema_extra=omit_default(),
     )
 
 
@@ -136,9 +150,15 @@ class Analysis(Model):
         ge=100,
         le=1_000_000,
         description="Maximum median latency through an upgraded broker, as a percentage of the median through the "
-        "brokers that aren't upgraded, in the same period. Medians below 50 ms always pass.",
+        "brokers that aren't upgraded, in the same period, or of its own median before the upgrade if that was "
+        "higher. Medians below 50 ms always pass.",
     )
     load: LoadLimits = Field(default=LoadLimits(), description="Limits for the metrics of an upgraded node.")
+    clients: ClientAnalysis = Field(
+        default=ClientAnalysis(),
+        description="Whether upgraded brokers are also judged by what happens to the cluster's own clients.",
+        json_schema_extra=omit_default(),
+    )
     prometheus: Prometheus | None = Field(
         default=None, description="Your own Prometheus queries, which an upgrade must also pass."
     )

@@ -1,4 +1,4 @@
-"""``sluice upgrade``: annotates a cluster with a new token, which counts once."""
+"""``sluice upgrade``: annotates a cluster with a request, which counts once."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import typer
 
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.objects import Cluster
-from sluice.api.upgrade import FINALIZE_ANNOTATION, RETRY_ANNOTATION, UpgradePhase
+from sluice.api.upgrade import ACCEPT_ANNOTATION, FINALIZE_ANNOTATION, RETRY_ANNOTATION, UpgradePhase
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
@@ -19,8 +19,9 @@ KIND = "MessagingCluster"
 
 
 class UpgradeAct(StrEnum):
-    """A subcommand of ``sluice upgrade``: raise feature levels, retry an upgrade, or restart nodes now."""
+    """A subcommand of ``sluice upgrade``: accept failing clients, raise feature levels, retry, or restart now."""
 
+    ACCEPT = "accept"
     FINALIZE = "finalize"
     RETRY = "retry"
     ROLL = "roll"
@@ -32,6 +33,7 @@ class UpgradeAct(StrEnum):
 
 
 _ANNOTATIONS: Final = {
+    UpgradeAct.ACCEPT: ACCEPT_ANNOTATION,
     UpgradeAct.FINALIZE: FINALIZE_ANNOTATION,
     UpgradeAct.RETRY: RETRY_ANNOTATION,
     UpgradeAct.ROLL: ROLL_ANNOTATION,
@@ -44,14 +46,36 @@ async def run_upgrade_act(kube: Kube, act: UpgradeAct, name: str, namespace: str
     cluster: Cluster = await get_resource(kube, KIND, namespace, name)
     if (refusal := explain_needless_upgrade_act(act, cluster)) is not None:
         return print_failure(refusal)
-    await annotate_resource(kube, cluster, {act.annotation: new_request_token()})
+    await annotate_resource(kube, cluster, build_request_annotations(act, cluster))
     typer.echo(f"{name}: {describe_upgrade_request(act, cluster)}")
     return 0
+
+
+def build_request_annotations(act: UpgradeAct, cluster: Cluster) -> dict[str, str]:
+    """The annotations that request an upgrade action. An acceptance repeats the start time of its upgrade."""
+    latest = cluster.status.upgrade
+    if act is not UpgradeAct.ACCEPT or latest is None:
+        return {act.annotation: new_request_token()}
+    annotations = {act.annotation: latest.started_at}
+    if latest.phase is UpgradePhase.ROLLED_BACK:
+        annotations[RETRY_ANNOTATION] = new_request_token()
+    return annotations
+
+
+def _explain_needless_acceptance(cluster: Cluster) -> str | None:
+    phase = cluster.status.upgrade.phase if cluster.status.upgrade else None
+    if phase in (UpgradePhase.PROGRESSING, UpgradePhase.ROLLED_BACK):
+        return None
+    if phase is UpgradePhase.ROLLING_BACK:
+        return f"the upgrade of {cluster.name} is being rolled back. Run this command again when that has finished"
+    return f"{cluster.name} has no upgrade that is in progress or was rolled back, so there is nothing to accept"
 
 
 def explain_needless_upgrade_act(act: UpgradeAct, cluster: Cluster) -> str | None:
     """The reason that an upgrade action would have no effect on this cluster, or None."""
     latest = cluster.status.upgrade
+    if act is UpgradeAct.ACCEPT:
+        return _explain_needless_acceptance(cluster)
     if act is UpgradeAct.ROLL:
         if all(node.current for node in cluster.status.nodes):
             return f"every node of {cluster.name} is up to date, so there is nothing to restart"
@@ -77,6 +101,12 @@ def explain_needless_upgrade_act(act: UpgradeAct, cluster: Cluster) -> str | Non
 
 def describe_upgrade_request(act: UpgradeAct, cluster: Cluster) -> str:
     """The message that confirms a requested upgrade action."""
+    if act is UpgradeAct.ACCEPT and (latest := cluster.status.upgrade) is not None:
+        retried = ", and requested a retry" if latest.phase is UpgradePhase.ROLLED_BACK else ""
+        return (
+            f"accepted failures of clients for this upgrade ({latest.what}){retried}. Sluice no longer checks any "
+            "client during this upgrade, but the other checks still apply"
+        )
     if act is UpgradeAct.ROLL:
         return (
             "requested a rolling restart without waiting for a maintenance window. One node restarts first, as the "

@@ -62,7 +62,7 @@ def register(app: typer.Typer) -> None:
     add_commands(app, doctor)
     app.command(cls=PlainCommand)(check)
     add_commands(app, rebalance, let_go)
-    add_commands(add_group(app, "upgrade", "Control a cluster's upgrade."), finalize, retry, roll)
+    add_commands(add_group(app, "upgrade", "Control a cluster's upgrade."), accept, finalize, retry, roll)
     node_commands.register(app)
     replay_commands.register(app)
     archive_commands.register(app)
@@ -201,6 +201,11 @@ def let_go(
     from sluice.cli.remove_finalizers import run_remove_finalizers
 
     raise typer.Exit(run_remove_finalizers(namespaces, context))
+
+
+def accept(cluster: OptionalCluster = None, namespace: Namespace = None, context: Context = None) -> None:
+    """Let one upgrade continue although clients fail on the upgraded brokers. Retries it if it was rolled back."""
+    _upgrade_act("accept", cluster, namespace, context)
 
 
 def finalize(cluster: OptionalCluster = None, namespace: Namespace = None, context: Context = None) -> None:

@@ -47,6 +47,7 @@ class ConfigResult:
         rates: the replication throttle rates among the defaults.
         unverified: brokers that aren't known to use the defaults. They must get no replicas.
         warnings: sentences for the Ready condition.
+        changed: the names of the defaults that were changed just now.
     """
 
     rates: Mapping[str, str]
@@ -54,6 +55,7 @@ class ConfigResult:
     unverified: frozenset[int] = frozenset()
     warnings: Sequence[str] = ()
     cordons: ObservedCordons = field(default_factory=ObservedCordons)
+    changed: Collection[str] = ()
 
 
 async def apply_dynamic_config(
@@ -69,9 +71,11 @@ async def apply_dynamic_config(
         KafkaError: Kafka doesn't answer.
     """
     settings = await read_broker_settings(admin, serving)
+    before = settings.defaults
     # Thread counts come first: a broker that is stuck on one refuses every other change.
     settings, problems = await _set_thread_counts(context, cluster, admin, settings, serving)
     changed, refusals = await _set_defaults(context, cluster, admin, brokers, settings.defaults)
+    thread_changes = {key for key in thread_counts.KAFKA_DEFAULTS if before.get(key) != settings.defaults.get(key)}
     if changed:
         settings = await read_broker_settings(admin, serving)
     for _ in range(_PATIENT_LOOKS):
@@ -81,7 +85,9 @@ async def apply_dynamic_config(
     problems += [*refusals, *filter(None, [ignored_settings_problem(settings)])]
     rates = {key: settings.defaults[key].value or "" for key in throttles.RATES if key in settings.defaults}
     warnings = [*warn_of_own_settings(settings), *warn_of_own_thread_counts(settings)]
-    return ConfigResult(rates, problems, settings.unverified, warnings, read_cordons(settings.brokers))
+    return ConfigResult(
+        rates, problems, settings.unverified, warnings, read_cordons(settings.brokers), changed | thread_changes
+    )
 
 
 async def _look_again(admin: KafkaAdmin, serving: Collection[int]) -> BrokerSettings:
@@ -149,8 +155,8 @@ def _report_dropped_defaults(context: Context, cluster: Cluster, settings: Broke
 
 async def _set_defaults(
     context: Context, cluster: Cluster, admin: KafkaAdmin, brokers: int, present: Mapping[str, ConfigValue]
-) -> tuple[bool, list[Problem]]:
-    """Store the dynamic defaults of all brokers. Returns whether any has changed, and why others haven't.
+) -> tuple[set[str], list[Problem]]:
+    """Store the dynamic defaults of all brokers. Returns the names of those that have changed, and why others haven't.
 
     ``present`` are the defaults that Kafka has now, and ``brokers`` is the number that replication defaults follow. A
     change of the default retention is assessed first: ``verdict.kept`` has the values that must not change yet, and
@@ -164,7 +170,7 @@ async def _set_defaults(
         verdict = await _assess_changes(context, cluster, admin, changes)
         # Set the kept values explicitly: a node's own file may have others, now or after its next restart.
         changes = broker_config.dynamic_changes({**wanted, **verdict.kept}, present)
-    changed = False
+    changed: set[str] = set()
     problems = [verdict.problem] if verdict.problem is not None else []
     parts = deque(broker_config.order_alterations(changes, config))
     while parts:
@@ -182,7 +188,7 @@ async def _set_defaults(
             else:  # one wrong value must not keep the others from being applied
                 parts.extend({key: value} for key, value in part.items())
             continue
-        changed = True
+        changed.update(part)
         if shortens:
             message = (
                 "Sluice shortened the default retention as confirmed in spec.allowShorterRetention, so Kafka will "

@@ -39,6 +39,7 @@ from sluice.plan.cluster.restart_gate import NodeHealth
 from sluice.plan.cluster.starting_brokers import find_starting_brokers
 from sluice.plan.problem import Problem
 from sluice.plan.replicas import broker_removal_and_transfers
+from sluice.plan.times import format_time
 
 BRIEF_OUTAGE: Final = timedelta(seconds=10)
 """Time without an answer of Kafka after which a cluster whose nodes all run is no longer ready: electing a controller
@@ -98,6 +99,7 @@ class RunningKafka:
             config = await apply_dynamic_config(self._context, cluster, admin, brokers, serving)
             view = replace(view, rates=config.rates, problems=config.problems)
             view = replace(view, misconfigured=config.unverified, warnings=config.warnings, cordons=config.cordons)
+            view = replace(view, changed_settings=dict.fromkeys(config.changed, format_time(self._context.clock())))
 
             may_restart = _may_restart_node(cluster, observed, view)
             if may_restart or await disruption_budget.needs_restart_gate(objects, snapshot, quorum):

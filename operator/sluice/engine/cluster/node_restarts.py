@@ -36,7 +36,8 @@ async def restart_next_node(
     match decided.step:
         case RecordUpgrade(status=changed, message=message, warning=warning) if message:
             # The status write at the end stores the record, and the next reconciliation relies on it.
-            context.events.publish(cluster, "Warning" if warning else "Normal", PHASES[changed.phase], message)
+            reason = Reason.CLIENTS_FAILING if changed.clients_failing_since else PHASES[changed.phase]
+            context.events.publish(cluster, "Warning" if warning else "Normal", reason, message)
         case NodesUpToDate() if not decided.view.stale:
             await delete_unused_files(objects, observed.desired.stateful_sets.values())
     return decided

@@ -73,6 +73,7 @@ from sluice.engine.cluster.step_values import (
 from sluice.engine.cluster.stray_deletion import delete_requested_strays
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.cluster.token_keys import TokenKeys
+from sluice.engine.cluster.upgrade.client_sampler import ClientSampler
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import readiness_times
@@ -124,6 +125,7 @@ class ClusterReconciler:
         self._kafka = RunningKafka(context, probing)
         self._watches = UpgradeWatches(context, read)
         self._sick_leaders = SickLeaderWatch(context, probing)
+        self._sampler = ClientSampler(context, read)
         self._pauses = PausesForDrains(context)
         self._recoveries = RecoveryWatches(context.index, context.clock, read_recovery)
         self._strays = StrayFolderCleaner(context)
@@ -354,7 +356,7 @@ class ClusterReconciler:
         self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView
     ) -> NodeDecision:
         decided = await decide_upgrade_step(
-            self._context, self._watches, self._probing, cluster, objects, observed, kafka
+            self._context, self._watches, self._sampler, self._probing, cluster, objects, observed, kafka
         )
         return await self._pauses.delay_restart(objects, kafka, decided)
 

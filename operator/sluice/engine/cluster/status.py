@@ -222,7 +222,9 @@ class ClusterReport:
                 reason = Reason.ROLL_BLOCKED if blocked and not self.observed.settling else phase_reason
                 return reason, f"{self._describe_remaining()}; waiting: {'; '.join(reasons)}{suffix}"
             case SoakNodes(why=why, paused=paused):
-                reason = Reason.UPGRADE_PAUSED if paused else phase_reason
+                reason = (
+                    Reason.UPGRADE_PAUSED if paused and phase_reason is not Reason.CLIENTS_FAILING else phase_reason
+                )
                 return reason, why
             case RecordUpgrade(status=changed, message=message) if changed.phase is not UpgradePhase.ROLLED_BACK:
                 # The next reconciliation follows at once, and acts on the record.
@@ -324,6 +326,8 @@ class ClusterReport:
         upgrade = self.decided.view.upgrade
         if upgrade is None or not node_revisions.is_upgrading(upgrade):
             return Reason.ROLLING, ""
+        if upgrade.clients_failing_since is not None:
+            return Reason.CLIENTS_FAILING, ""
         suffix = (f" (rolling back: {'; '.join(upgrade.evidence)})") if upgrade.evidence else ""
         return PHASES[upgrade.phase], suffix
 
@@ -425,6 +429,8 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         logins=kafka.identity.logins or None,
         keys=report.observed.keys.status,
         upgrade=view.upgrade,
+        # The first settings of a new cluster, which has no version yet, change nothing for clients.
+        changed_settings={**before.changed_settings, **(kafka.changed_settings if before.version else {})},
         features=list(before.features if kafka.features is None else kafka.features),
         finalize=kafka.finalized or before.finalize,
         roll=view.used_roll_token(cluster.annotations.get(ROLL_ANNOTATION) or None, before.roll),

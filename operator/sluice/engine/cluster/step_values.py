@@ -319,6 +319,7 @@ class KafkaView:
         votes: controllers that vote; None until the first ones are complete.
         rates: replication throttle rates among the broker defaults: set while replicas are moved.
         misconfigured: brokers that aren't known to use the cluster's settings. They get no replicas.
+        changed_settings: the dynamic settings that were changed in this reconciliation, each with the time.
         cordons: brokers on which Kafka places no new partitions.
         warnings: sentences for the Ready condition.
         storage: brokers' disks for the status; None if they weren't measured.
@@ -347,6 +348,7 @@ class KafkaView:
     votes: VoterState | None = None
     rates: Mapping[str, str] = field(default_factory=dict)
     misconfigured: frozenset[int] = frozenset()
+    changed_settings: Mapping[str, str] = field(default_factory=dict)
     cordons: ObservedCordons = field(default_factory=ObservedCordons)
     warnings: Sequence[str] = ()
     storage: Sequence[BrokerStorage] | None = None

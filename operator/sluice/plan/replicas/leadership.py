@@ -5,8 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Final
 
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+
+_AUTOMATIC: Final = "auto.leader.rebalance.enable"
+"""Kafka's own switch. If the user turns it off, Sluice doesn't move leaders either."""
 
 
 @dataclass(frozen=True)
@@ -42,6 +46,22 @@ def assess_leadership(topics: Iterable[TopicDescription]) -> Leadership:
             if wrong and partition.leader is not None and preferred in partition.isr:
                 electable.append(TopicPartition(topic.name, partition.id))
     return Leadership(dict(misplaced), tuple(electable))
+
+
+def may_move_leaders(config: Mapping[str, str]) -> bool:
+    """Whether a cluster's ``spec.config`` lets Kafka and Sluice return partitions to their preferred leaders."""
+    return config.get(_AUTOMATIC, "true").strip().lower() != "false"
+
+
+def find_awaited_leaders(topics: Iterable[TopicDescription]) -> set[int]:
+    """The brokers that are in sync for a partition of which they are the preferred leader, and don't lead it yet."""
+    return {
+        partition.replicas[0]
+        for topic in topics
+        for partition in topic.partitions
+        if partition.leader is not None and partition.leader != partition.replicas[0]
+        if partition.replicas[0] in partition.isr
+    }
 
 
 def spread_leaders(topic: TopicDescription) -> dict[TopicPartition, tuple[int, ...]]:

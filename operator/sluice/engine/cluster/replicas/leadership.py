@@ -17,12 +17,9 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.observability.metrics import Labels
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.replicas.leadership import Leadership, assess_leadership, spread_leaders
+from sluice.plan.replicas.leadership import Leadership, assess_leadership, may_move_leaders, spread_leaders
 
 _LOG = logging.getLogger(__name__)
-
-_AUTOMATIC: Final = "auto.leader.rebalance.enable"
-"""Kafka's own switch. If the user turns it off, Sluice doesn't move leaders either."""
 
 _AGAIN: Final = timedelta(minutes=5)
 """The default interval of Kafka's own leader imbalance check."""
@@ -79,15 +76,15 @@ class LeaderBalancer:
         if ready_at_last_success == ready and now - last_success_at < _AGAIN:
             return True
 
-        may_move_leaders = cluster.spec.config.get(_AUTOMATIC, "true").strip().lower() != "false"
+        may_move = may_move_leaders(cluster.spec.config)
         admin = snapshot.admin
         topics = (await snapshot.topics()).values()
         draining = {node.id for node in cluster.status.nodes if node.transfer is Transfer.DRAINING}
-        if may_move_leaders and await _spread_internal_topics(admin, topics, cordoned | draining):
+        if may_move and await _spread_internal_topics(admin, topics, cordoned | draining):
             return False  # brokers learn of the new preferred leaders a moment later
 
         leaders = assess_leadership(topics)
-        if may_move_leaders and leaders.electable:
+        if may_move and leaders.electable:
             await admin.elect_preferred(leaders.electable)
             elected = await admin.describe_topics(sorted({place.topic for place in leaders.electable}))
             before = leaders
@@ -96,7 +93,7 @@ class LeaderBalancer:
                 self._context.events.publish(cluster, "Normal", Reason.LEADERS_RESTORED, message)
 
         self._export_misplaced(cluster, leaders.misplaced)
-        if leaders.restored or not may_move_leaders:
+        if leaders.restored or not may_move:
             self._restored[cluster.key] = dict(ready), now
             return True
         return False

@@ -11,11 +11,12 @@ from typing import Any
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.node_restart import NodeRestartState
 from sluice.api.objects import Cluster
-from sluice.api.upgrade import RETRY_ANNOTATION, Upgrade, UpgradePhase, UpgradeStatus
+from sluice.api.upgrade import ACCEPT_ANNOTATION, RETRY_ANNOTATION, Upgrade, UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.advertised_hosts import lacks_addresses
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, NodesView, ObservedCluster
+from sluice.engine.cluster.upgrade.client_sampler import ClientSampler
 from sluice.engine.cluster.upgrade.measurements import UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import find_cold_brokers, node_states, why_stale
 from sluice.engine.probe.prober import ProbeTargets
@@ -35,11 +36,16 @@ from sluice.plan.cluster.kafka_container_status import kafka_status, serving_sin
 from sluice.plan.cluster.pod_health import exceeded_startup_timeout, has_never_been_ready, unready_since
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade import node_revisions, steps
+from sluice.plan.cluster.upgrade.baseline import recall_steady_offsets
+from sluice.plan.cluster.upgrade.client_samples import ClientSample
 from sluice.plan.cluster.upgrade.node_revisions import NodeRevisions, RevisionAssignment
+from sluice.plan.cluster.upgrade.observed_upgrade import ObservedUpgrade
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle, find_obstacle, list_possible_obstacles
-from sluice.plan.cluster.upgrade.soak import UpgradeNode
-from sluice.plan.cluster.upgrade.steps import ObservedUpgrade, RecordUpgrade
+from sluice.plan.cluster.upgrade.soak import UpgradeNode, is_soak_due, soak_seconds, sort_upgraded
+from sluice.plan.cluster.upgrade.soak_analysis import explain_unchecked_clients
+from sluice.plan.cluster.upgrade.steps import RecordUpgrade, SampleBaseline
 from sluice.plan.maintenance_windows import RestartPermission, maintenance_permission
+from sluice.plan.replicas.leadership import find_awaited_leaders, may_move_leaders
 from sluice.plan.times import format_time
 
 _KEYSTORE = "keystore.pem"
@@ -50,6 +56,7 @@ _BASELINE = timedelta(minutes=5)
 async def decide_upgrade_step(
     context: Context,
     watches: UpgradeWatches,
+    sampler: ClientSampler,
     probing: ProbeTargets,
     cluster: Cluster,
     objects: ClusterObjects,
@@ -59,6 +66,7 @@ async def decide_upgrade_step(
     """Decide the next restart or upgrade step. The only effects are measuring, and warming up restarted brokers."""
     now = context.clock()
     view = observed.view
+    policy = cluster.spec.upgrade or Upgrade()
     read_probe = None
     cold = {}
     if cluster.spec.probe.enabled:
@@ -84,11 +92,49 @@ async def decide_upgrade_step(
         leftover=[_observe_pod(objects, node) for node in view.leftover],
         returning=returning,
         gaining=kafka.gaining,
+        accept=cluster.annotations.get(ACCEPT_ANNOTATION),
+        awaiting_leadership=await _find_awaited_leaders(cluster, view, kafka, policy),
+        samples=await _sample_soak(sampler, cluster, observed, kafka, policy),
+        settings=cluster.status.changed_settings,
     )
-    step = steps.plan_upgrade_step(view.upgrade, upgrade, cluster.spec.upgrade or Upgrade(), context.clock())
+    step = steps.plan_upgrade_step(view.upgrade, upgrade, policy, context.clock())
+    if isinstance(step, SampleBaseline) and view.upgrade is not None and kafka.snapshot is not None:
+        samples = await sampler.sample_baseline(
+            cluster.key, observed.desired.nodes, kafka.snapshot, view.upgrade.started_at, step.client_seconds
+        )
+        step = steps.plan_upgrade_step(view.upgrade, replace(upgrade, samples=samples), policy, context.clock())
+    if not node_revisions.is_upgrading(view.upgrade):
+        sampler.drop_samples(cluster.key)
     if isinstance(step, RecordUpgrade):
         view = replace(view, upgrade=step.status)
     return NodeDecision(step, view, cold)
+
+
+async def _find_awaited_leaders(cluster: Cluster, view: NodesView, kafka: KafkaView, policy: Upgrade) -> set[int]:
+    """The brokers that a soak has to wait for, because they are about to get their leaderships back."""
+    # If Kafka's state is known, the snapshot already has the topics, and sends no request.
+    if kafka.state is None or kafka.snapshot is None or not may_move_leaders(cluster.spec.config):
+        return set()
+    record = view.upgrade
+    if record is None or (record.soak and record.soak.since) or not is_soak_due(record, view.members, policy):
+        return set()
+    return find_awaited_leaders((await kafka.snapshot.topics()).values())
+
+
+async def _sample_soak(
+    sampler: ClientSampler, cluster: Cluster, observed: ObservedCluster, kafka: KafkaView, policy: Upgrade
+) -> Sequence[ClientSample]:
+    """The samples of the clients in the running soak; none if no soak is running, or if it doesn't judge them."""
+    record = observed.view.upgrade
+    members = observed.view.members
+    if record is None or record.soak is None or record.soak.since is None or kafka.snapshot is None:
+        return ()
+    if explain_unchecked_clients(record, members, policy) is not None:
+        return ()
+    brokers = [node for node in observed.desired.nodes if node.is_broker]
+    offsets = recall_steady_offsets(record.baseline)
+    seconds = soak_seconds(sort_upgraded(members), members, policy)
+    return await sampler.sample_soak(cluster.key, brokers, kafka.snapshot, record.soak.since, offsets, seconds)
 
 
 def restart_permission(cluster: Cluster, now: datetime) -> RestartPermission:

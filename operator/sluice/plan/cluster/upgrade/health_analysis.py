@@ -14,7 +14,12 @@ from typing import Final, NamedTuple
 
 from sluice.api.upgrade import Upgrade, UpgradedNode
 from sluice.plan.cluster.restart_gate import KafkaState
-from sluice.plan.cluster.upgrade.rollback_cause import Surroundings, find_outside_cause, is_crash_excused
+from sluice.plan.cluster.upgrade.rollback_cause import (
+    Surroundings,
+    find_outside_cause,
+    is_crash_excused,
+    is_sickness_excused,
+)
 from sluice.plan.cluster.upgrade.soak import UpgradeNode, sort_upgraded
 from sluice.plan.text import format_occurrences
 from sluice.plan.times import format_time
@@ -22,6 +27,8 @@ from sluice.plan.times import format_time
 GRACE: Final = timedelta(seconds=60)
 """The time for which a node may crash, or lack its image, before that counts: a registry may fail briefly, and
 Kubernetes retries after ten seconds, and after twenty more."""
+SICK_GRACE: Final = timedelta(seconds=30)
+"""The time for which an upgraded broker may be a sick leader: followers can fall behind briefly after an election."""
 MOST_INTERRUPTIONS: Final = 5
 """The number of times that a node may become unready in one soak, in the same pod and without an outside cause."""
 
@@ -56,7 +63,7 @@ def track_upgraded_nodes(
     """
     records = _find_records(members, known)
     started = {member.node.id for member in members if _has_started(member, records.get(member.node.id))}
-    behind = _count_lag(members, kafka)
+    behind = count_lagging_replicas(members, kafka)
     around = Surroundings(members, kafka, started, behind, is_soaking)
     tracked: list[UpgradedNode] = []
     for member in sort_upgraded(members):
@@ -173,6 +180,19 @@ def list_health_objections(
     ]
 
 
+def describe_sick_leaders(members: Sequence[UpgradeNode], now: datetime, *, is_soaking: bool) -> list[str]:
+    """Objections to the upgrade because followers can't stay in sync with upgraded brokers."""
+    return [
+        (
+            f"the followers of {member.node.name} can't stay in sync with it, although they can with other leaders, so "
+            "it is the only in-sync replica of partitions that it leads"
+        )
+        for member in sort_upgraded(members)
+        if member.ready and member.node.sick_since is not None and now - member.node.sick_since >= SICK_GRACE
+        if not is_sickness_excused(member, members, is_soaking=is_soaking)
+    ]
+
+
 def describe_lagging_nodes(
     upgraded: Sequence[UpgradeNode], nodes: Sequence[UpgradedNode], policy: Upgrade, now: datetime
 ) -> list[str]:
@@ -203,7 +223,7 @@ def _time_away(member: UpgradeNode) -> timedelta:
     return max(timedelta(0), member.ready_since - member.since)
 
 
-def _count_lag(members: Iterable[UpgradeNode], kafka: KafkaState | None) -> Counter[int]:
+def count_lagging_replicas(members: Iterable[UpgradeNode], kafka: KafkaState | None) -> Counter[int]:
     """For each node that hasn't caught up, the number of its replicas that lag though there is one to copy from.
 
     The metadata log counts as a replica. Replicas that are being moved to a node take long, and aren't counted.

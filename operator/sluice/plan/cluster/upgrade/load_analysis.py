@@ -1,16 +1,17 @@
-"""The load of upgraded nodes compared with the other nodes, from each node's own metrics.
+"""The load of upgraded nodes compared with the other nodes and with their own past, from each node's own metrics.
 
 Pure. A node's counters run from its start and are read twice or more. The difference is its load in that time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from statistics import median
-from typing import Final
+from typing import Final, NamedTuple
 
 from sluice.api.upgrade_analysis import LoadLimits
+from sluice.plan.cluster.upgrade.client_counters import ClientCounters
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict, gravest_verdict
 from sluice.plan.text import join_some, name_items
 
@@ -34,6 +35,7 @@ class LoadCounters:
         idle: mean idle time of its request handlers.
         collecting: time spent in garbage collections.
         offline: number of log directories that can't be used.
+        clients: the counters of its client listeners; None if it has none.
     """
 
     at: float
@@ -41,6 +43,7 @@ class LoadCounters:
     idle: float
     collecting: float
     offline: int
+    clients: ClientCounters | None = None
 
 
 @dataclass(frozen=True)
@@ -76,6 +79,7 @@ def assess_loads(
     *,
     warm: bool = True,
     before: Mapping[int, NodeLoad] | None = None,
+    own_before: Mapping[int, NodeLoad] | None = None,
 ) -> AnalysisVerdict:
     """Assess upgraded nodes by request handler load, garbage collection and offline log directories.
 
@@ -84,6 +88,7 @@ def assess_loads(
         loads: recent loads, since all upgraded nodes are ready; None if this analysis is turned off.
         warm: whether the upgraded nodes have warmed up; until then overload is no failure.
         before: for each upgraded node, the load that its peers had before they were upgraded too.
+        own_before: for each upgraded node, its own load before its upgrade.
     """
     if loads is None:
         return AnalysisVerdict(AnalysisResult.PASSED)
@@ -94,7 +99,7 @@ def assess_loads(
         if load.offline:
             offline.append(f"node {node} has offline log directories: {load.offline}")
         of_peers = [loads.known[peer] for peer in peers[node] if peer in loads.known]
-        busy += _describe_overload(node, load, of_peers, (before or {}).get(node), limits)
+        busy += _describe_overload(node, load, of_peers, (before or {}).get(node), (own_before or {}).get(node), limits)
     if_busy = AnalysisResult.FAILED if warm else AnalysisResult.UNSETTLED
     return gravest_verdict(
         # A disk that fails isn't the revision's fault.
@@ -127,53 +132,75 @@ def _assess_missing_metrics(peers: Mapping[int, Collection[int]], loads: NodeLoa
 
 
 def _describe_overload(
-    node: int, load: NodeLoad, beside: Sequence[NodeLoad], before: NodeLoad | None, limits: LoadLimits
+    node: int,
+    load: NodeLoad,
+    beside: Sequence[NodeLoad],
+    before: NodeLoad | None,
+    own_before: NodeLoad | None,
+    limits: LoadLimits,
 ) -> list[str]:
     """Messages if a node's request handlers or its garbage collection take too much of the time.
 
     ``beside`` has the loads of comparable nodes that aren't upgraded, and ``before`` is the load that such nodes had
-    earlier in the upgrade.
+    earlier in the upgrade. ``own_before`` is the node's own load before its upgrade.
     """
+
+    def compare(share_of: Callable[[NodeLoad], float]) -> _Shares:
+        return _Shares(
+            present=share_of(load),
+            peers=[share_of(other) for other in beside],
+            peers_before=None if before is None else share_of(before),
+            own_before=None if own_before is None else share_of(own_before),
+        )
+
     handling = _describe_excess(
         f"request handlers of node {node} were busy",
-        (1 - load.idle, [1 - other.idle for other in beside], None if before is None else 1 - before.idle),
+        compare(lambda one: 1 - one.idle),
         (100 - limits.min_idle_percent, limits.max_percent_of_others),
         NEVER_BUSY,
     )
     collecting = _describe_excess(
         f"garbage collection on node {node} took",
-        (load.collecting, [other.collecting for other in beside], None if before is None else before.collecting),
+        compare(lambda one: one.collecting),
         (limits.max_gc_percent, limits.max_percent_of_others),
         NEVER_COLLECTING,
     )
     return [*handling, *collecting]
 
 
-def _describe_excess(
-    what: str, shares: tuple[float, Sequence[float], float | None], allowed: tuple[int, int], threshold: float
-) -> list[str]:
-    """A message if a node spends too much of its time on an activity, in absolute terms or compared with its peers.
+class _Shares(NamedTuple):
+    """Fractions of the time that an activity takes on an upgraded node, and on the nodes that it is compared with."""
 
-    A node may exceed the absolute limit if nodes without the upgrade are about as busy.
+    present: float
+    peers: Sequence[float]
+    peers_before: float | None
+    own_before: float | None
+
+
+def _describe_excess(what: str, shares: _Shares, allowed: tuple[int, int], threshold: float) -> list[str]:
+    """A message if a node spends too much of its time on an activity, in absolute terms or compared with the usual.
+
+    The usual share is that of its peers, or its own before the upgrade if that was higher. A node may exceed the
+    absolute limit if it is about as busy as usual.
 
     Args:
         what: the start of the message.
-        shares: the fraction of time on this node, on each peer, and on the peers before they were upgraded too.
-        allowed: the limit in percent of the time, and the limit in percent of the peers' median.
-        threshold: the fraction up to which the node isn't compared with its peers.
+        allowed: the limit in percent of the time, and the limit in percent of the usual share.
+        threshold: the fraction up to which the node isn't compared with the usual share.
     """
-    (share, peer_shares, earlier_share), (absolute_limit, relative_limit) = shares, allowed
-    usual = median(peer_shares) if peer_shares else earlier_share
+    absolute_limit, relative_limit = allowed
+    share = shares.present
+    usual = median(shares.peers) if shares.peers else shares.peers_before
+    is_own = shares.own_before is not None and (usual is None or shares.own_before > usual)
+    if is_own:
+        usual = shares.own_before
+    start = f"{what} {_percent(share)} of the time; the limit is"
     if share * 100 > absolute_limit and (usual is None or share > usual + ABOUT_AS_BUSY):
-        others = "" if usual is None else (f", and the value on nodes that aren't upgraded was {_percent(usual)}")
-        return [f"{what} {_percent(share)} of the time; the limit is {absolute_limit} %{others}"]
-    if peer_shares and usual is not None and share > threshold and share * 100 > usual * relative_limit:
-        return [
-            (
-                f"{what} {_percent(share)} of the time; the limit is {relative_limit} % of the value on other nodes "
-                f"({_percent(usual)})"
-            )
-        ]
+        source = "its value before the upgrade" if is_own else "the value on nodes that aren't upgraded"
+        return [f"{start} {absolute_limit} %" + ("" if usual is None else f", and {source} was {_percent(usual)}")]
+    if shares.peers and usual is not None and share > threshold and share * 100 > usual * relative_limit:
+        source = "its value before the upgrade" if is_own else "the value on other nodes"
+        return [f"{start} {relative_limit} % of {source} ({_percent(usual)})"]
     return []
 
 

@@ -78,6 +78,7 @@ def assess_probes(
     *,
     warm: bool = True,
     millis_before: Mapping[str, int] | None = None,
+    own_millis_before: Mapping[int, Mapping[str, int]] | None = None,
 ) -> AnalysisVerdict:
     """Assess upgraded brokers at the end of their soak, by the probe's failures and latencies, and by the ISR.
 
@@ -86,6 +87,7 @@ def assess_probes(
         down: ids among ``others`` that can't run until they are upgraded too, so no measurements are expected.
         warm: whether the upgraded brokers have run for `WARM_AFTER`; until then being slow is no failure.
         millis_before: the probe's latencies before the upgrade, by operation.
+        own_millis_before: the same through each broker, by its id.
     """
     failed = assess_probe_failures(upgraded, others, window.measured, policy)
     if failed.result is not AnalysisResult.PASSED or not upgraded:
@@ -93,7 +95,7 @@ def assess_probes(
     unknown: list[str] = []
     slow: list[str] = []
     if window.measured is not None:
-        slow = _describe_slow(upgraded, others, window.measured, policy, millis_before or {})
+        slow = _describe_slow(upgraded, others, window.measured, policy, millis_before or {}, own_millis_before or {})
         unknown += _describe_unmeasured(upgraded, set(others) - set(down), window.measured)
     if slow:
         return AnalysisVerdict(AnalysisResult.FAILED if warm else AnalysisResult.UNSETTLED, slow)
@@ -162,6 +164,7 @@ def _describe_slow(
     measured: Mapping[int, ProbeResults],
     policy: Analysis,
     millis_before: Mapping[str, int],
+    own_millis_before: Mapping[int, Mapping[str, int]],
 ) -> list[str]:
     """A message for each of the probe's operations that is too slow on an upgraded broker.
 
@@ -177,8 +180,9 @@ def _describe_slow(
             if len(seconds) < ENOUGH:
                 continue
             latency = median(_warm_samples(seconds))
+            own_before = own_millis_before.get(broker, {}).get(operation, 0)
             limit = _describe_exceeded_limit(
-                latency, millis_before.get(operation, 0), reference.get(operation, []), policy
+                latency, millis_before.get(operation, 0), own_before, reference.get(operation, []), policy
             )
             if limit is not None:
                 reasons.append(
@@ -189,16 +193,20 @@ def _describe_slow(
 
 
 def _describe_exceeded_limit(
-    latency: float, millis_before: int, on_other_brokers: Sequence[float], policy: Analysis
+    latency: float, millis_before: int, own_millis_before: int, on_other_brokers: Sequence[float], policy: Analysis
 ) -> str | None:
     """The absolute or relative limit that a median ``latency`` in seconds exceeds; None if it is within both."""
-    if latency * 1000 > max(policy.max_latency_millis, millis_before * ABOUT_AS_SLOW):
+    if latency * 1000 > max(policy.max_latency_millis, max(millis_before, own_millis_before) * ABOUT_AS_SLOW):
         return f"{policy.max_latency_millis} ms"
     if latency <= NEVER_SLOW or len(on_other_brokers) < ENOUGH:
         return None
     usual = median(on_other_brokers)
+    source = "the latency on other brokers"
+    if own_millis_before / 1000 > usual:
+        usual = own_millis_before / 1000
+        source = "its latency before the upgrade"
     if latency > usual * policy.max_latency_percent / 100:
-        return f"{policy.max_latency_percent} % of the latency on other brokers ({_millis(usual)})"
+        return f"{policy.max_latency_percent} % of {source} ({_millis(usual)})"
     return None
 
 

@@ -54,6 +54,8 @@ def find_outside_cause(member: UpgradeNode, around: Surroundings) -> str | None:
         return "the controller quorum"
     if member.ready and member.lagged:
         return "replication, which was already lagging before the upgrade"
+    if member.ready and any(other.node.sick_since for other in around.unchanged):
+        return "replication from a sick leader that isn't upgraded"
     if member.ready and any(other.ready and other.node.id in around.lagging for other in around.unchanged):
         return "replication, which is also lagging on nodes that aren't upgraded"
     return None
@@ -72,6 +74,15 @@ def is_crash_excused(member: UpgradeNode, around: Surroundings) -> bool:
     return any(other.ended_at and abs(other.ended_at - member.ended_at) <= _TOGETHER for other in around.unchanged)
 
 
+def is_sickness_excused(member: UpgradeNode, members: Sequence[UpgradeNode], *, is_soaking: bool) -> bool:
+    """Whether something other than the revision has probably made an upgraded broker a sick leader."""
+    if any(other.proven and other.node.sick_since for other in members):
+        return True
+    if is_soaking or member.since is None or member.node.sick_since is None:
+        return False
+    return member.node.sick_since - member.since > _TRIED_AFTER
+
+
 def list_disturbances(members: Sequence[UpgradeNode], kafka: KafkaState | None) -> list[str]:
     """The reasons not to blame the revision for bad measurements: the remaining nodes do an absent node's work.
 
@@ -80,7 +91,10 @@ def list_disturbances(members: Sequence[UpgradeNode], kafka: KafkaState | None) 
     partitions = kafka.partitions if kafka is not None else ()
     missed = {broker for part in partitions if len(part.isr) < part.min_isr for broker in part.replicas}
     absent = [member.node for member in members if not member.node.is_working]
-    return [f"{node.name} isn't ready" for node in absent if not node.idle or node.id in missed]
+    return [
+        *(f"{node.name} isn't ready" for node in absent if not node.idle or node.id in missed),
+        *(f"{member.node.name} is a sick leader" for member in members if member.proven and member.node.sick_since),
+    ]
 
 
 def _has_caused(obstacle: Obstacle, member: UpgradeNode, around: Surroundings) -> bool:

@@ -149,10 +149,21 @@ def soaking_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode], 
 
 
 def undisturbed_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode]) -> datetime | None:
-    """The latest time at which a node became ready, or an upgraded node stopped waiting or catching up."""
-    nodes = record.nodes if record is not None else ()
-    waited = [datetime.fromisoformat(node.waited_until) for node in nodes if node.waited_until]
-    return max(filter(None, [watched_since(members), *waited]), default=None)
+    """The latest time at which a node became ready, or an upgraded node stopped waiting or began to serve."""
+    stored = [node.waited_until for node in record.nodes] if record is not None else []
+    if record is not None and record.soak is not None:
+        stored.append(record.soak.since)
+    times = [datetime.fromisoformat(time) for time in stored if time]
+    return max(filter(None, [watched_since(members), *times]), default=None)
+
+
+def find_compared_brokers(members: Sequence[UpgradeNode]) -> tuple[set[int], set[int]]:
+    """The brokers that have clients: the upgraded ones, and those with a proven revision to compare with."""
+    nodes = [member.node for member in members]
+    serving = {node.id for node in nodes if node.broker and not (node.leaving or node.drained or node.idle)}
+    upgraded = {member.node.id for member in sort_upgraded(members)}
+    proven = {member.node.id for member in members if member.proven}
+    return serving & upgraded, serving & proven
 
 
 def find_peers(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode]) -> dict[int, set[int]]:

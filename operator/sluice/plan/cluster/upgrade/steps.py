@@ -14,13 +14,13 @@ their own, the first broker is a canary too, once all controllers are upgraded.
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 from datetime import datetime, timedelta
+from typing import Final
 
 from sluice.api.upgrade import Upgrade, UpgradeCause, UpgradePhase, UpgradeStatus
 from sluice.plan.cluster.restart_gate import (
-    KafkaState,
     NodeHealth,
     NodeState,
     NodesUpToDate,
@@ -29,14 +29,15 @@ from sluice.plan.cluster.restart_gate import (
     find_lagging_nodes,
     plan_restart,
 )
-from sluice.plan.cluster.upgrade.baseline import add_loads, measure_latencies, recall_loads
+from sluice.plan.cluster.upgrade import baseline
+from sluice.plan.cluster.upgrade.client_samples import ENOUGH_SAMPLED_SECONDS, seconds_of_client_baseline
 from sluice.plan.cluster.upgrade.health_analysis import (
     describe_lagging_nodes,
+    describe_sick_leaders,
     list_health_objections,
     reset_interruptions,
     track_upgraded_nodes,
 )
-from sluice.plan.cluster.upgrade.load_analysis import assess_loads
 from sluice.plan.cluster.upgrade.node_revisions import (
     WITHDRAWN,
     asks_for_same_spec,
@@ -44,64 +45,38 @@ from sluice.plan.cluster.upgrade.node_revisions import (
     is_upgrading,
     needs_rollback,
 )
-from sluice.plan.cluster.upgrade.probe_analysis import (
-    WARM_AFTER,
-    ProbeResults,
-    SoakWindow,
-    assess_probe_failures,
-    assess_probes,
-)
-from sluice.plan.cluster.upgrade.prometheus_analysis import (
-    assess_answers,
-    assess_query_failures,
-    describe_silent_queries,
-)
-from sluice.plan.cluster.upgrade.rollback_cause import list_disturbances
+from sluice.plan.cluster.upgrade.observed_upgrade import ObservedUpgrade
+from sluice.plan.cluster.upgrade.probe_analysis import WARM_AFTER
+from sluice.plan.cluster.upgrade.prometheus_analysis import describe_silent_queries
 from sluice.plan.cluster.upgrade.soak import (
     UpgradeNode,
-    find_peers,
+    find_compared_brokers,
     is_soak_due,
     soak_seconds,
     sort_upgraded,
     undisturbed_since,
     watched_since,
 )
-from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict, gravest_verdict
-from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
-from sluice.plan.text import format_count, is_or_are
+from sluice.plan.cluster.upgrade.soak_analysis import (
+    ClientCheck,
+    assess_early_failures,
+    assess_measurements,
+    check_clients,
+    list_client_disturbances,
+    list_soak_disturbances,
+    list_soak_obstacles,
+)
+from sluice.plan.cluster.upgrade.soak_clock import find_soak_end, start_soak_clock, stop_soak_clock
+from sluice.plan.cluster.upgrade.verdicts import AnalysisResult
+from sluice.plan.maintenance_windows import RestartPermission
+from sluice.plan.text import format_count, is_or_are, join_sentences
 from sluice.plan.times import format_time
 
-
-@dataclass(frozen=True)
-class ObservedUpgrade:
-    """The inputs for deciding the next step of an upgrade.
-
-    ``target``: see `format_target`. ``retry``: value of the retry annotation. ``permission``: whether nodes may restart
-    for a new Sluice release alone. ``vetoes``: reasons to delay restarts briefly, by node id. ``measured_before``: the
-    probe's recent results, if an upgrade is about to begin.
-    ``leftover``: nodes that run but get no updates, such as those of a removed pool. ``returning``: the name of a
-    node that is ready after a requested restart, but may still be catching up. ``gaining``: ids of the brokers
-    whose lag is falling.
-    """
-
-    target: str
-    members: Sequence[UpgradeNode]
-    kafka: KafkaState | None
-    window: SoakWindow
-    from_version: str | None = None
-    to_version: str | None = None
-    retry: str | None = None
-    permission: RestartPermission = ALWAYS
-    vetoes: Mapping[int, str] = field(default_factory=dict)
-    measured_before: Mapping[int, ProbeResults] = field(default_factory=dict)
-    leftover: Sequence[UpgradeNode] = ()
-    returning: str | None = None
-    gaining: Collection[int] = ()
-
-    @property
-    def all_nodes(self) -> list[UpgradeNode]:
-        """The members, and the leftover nodes, which never get the new revision."""
-        return [*self.members, *self.leftover]
+_NO_SOAK: Final = {"soak": None, "clients_failing_since": None}
+_CLIENTS_ADVICE: Final = (
+    "The upgrade continues when that ends. To roll the change back, restore the previous spec. If you intend to break "
+    "these clients, run: kubectl sluice upgrade accept"
+)
 
 
 @dataclass(frozen=True)
@@ -129,6 +104,14 @@ class SoakNodes:
 
     why: str
     paused: bool = False
+
+
+@dataclass(frozen=True)
+class SampleBaseline(SoakNodes):
+    """Sample the nodes and their clients before the canary restarts, and decide again with the samples."""
+
+    client_seconds: int = 0
+    """The time for which clients are sampled; 0 if only the nodes' load is needed."""
 
 
 @dataclass(frozen=True)
@@ -162,6 +145,8 @@ def plan_upgrade_step(record: UpgradeStatus | None, state: ObservedUpgrade, poli
     if release_only and not may_apply_release:
         return _defer_restarts(outdated, state.permission)
     begun = _begin_upgrade(None, state, policy, now)
+    if record is not None and needs_rollback(record, state.target) and state.accept == record.started_at:
+        begun = begun.model_copy(update={"client_failures_accepted": True})
     return RecordUpgrade(begun, f"starting an upgrade of {format_count(len(outdated), 'node')}: {begun.what}")
 
 
@@ -210,7 +195,7 @@ def _begin_upgrade(
         to_version=state.to_version,
         started_at=format_time(now),
         nodes=track_upgraded_nodes(state.all_nodes, unfinished.nodes if unfinished else (), state.kafka, policy, now),
-        baseline=unfinished.baseline if unfinished else measure_latencies(state.measured_before),
+        baseline=unfinished.baseline if unfinished else baseline.measure_latencies(state.measured_before),
         retry=state.retry,
     )
 
@@ -232,10 +217,22 @@ def _progress(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, no
     nodes = track_upgraded_nodes(
         state.all_nodes, record.nodes, state.kafka, policy, now, is_soaking=is_soaking, gaining=state.gaining
     )
-    updated = record.model_copy(update={"nodes": nodes})
-    if failed := list_health_objections(upgraded, nodes, policy, now):
+    updated = record.model_copy(
+        update={
+            "nodes": nodes,
+            "soak": stop_soak_clock(record.soak, upgraded, now) if is_soaking else None,
+            "clients_failing_since": record.clients_failing_since if is_soaking else None,
+        }
+    )
+    failed = list_health_objections(upgraded, nodes, policy, now)
+    if failed := failed or describe_sick_leaders(state.members, now, is_soaking=is_soaking):
         return _begin_rollback(updated, failed)
-    if nodes != record.nodes:
+    if state.accept == record.started_at and not record.client_failures_accepted:
+        accepted = updated.model_copy(update={"client_failures_accepted": True, "clients_failing_since": None})
+        return RecordUpgrade(
+            accepted, "failures of clients are accepted for this upgrade. The other checks still apply"
+        )
+    if updated != record:
         return RecordUpgrade(updated, "")
     decision = _continue_upgrade(record, upgraded, state, policy, now)
     is_blocked = isinstance(decision, RestartWait) and not decision.brief
@@ -281,7 +278,11 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
     unfinished change has left broken doesn't wait.
     """
     broken = {member.node.id for member in state.members if _is_left_broken(member, policy, now)}
-    candidates = [_compare_with_target(member, is_broken=member.node.id in broken) for member in state.members]
+    ranks = baseline.recall_canary_ranks(record.baseline)
+    candidates = [
+        _compare_with_target(member, ranks.get(member.node.id, 0), is_broken=member.node.id in broken)
+        for member in state.members
+    ]
     leftover = [member.node for member in state.leftover]
     outdated = [member for member in state.members if member.why_target is not None]
     # A node may get a new address while the rest of a release waits for the next window.
@@ -296,6 +297,8 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
     if not isinstance(chosen, RestartNode):
         return chosen
     if may_restart_now or chosen.node.id in broken:
+        if sampling := _sample_baseline(record, state, policy, now):
+            return sampling
         lags = state.kafka is not None and any(find_lagging_nodes([chosen.node], state.kafka))
         return AdvanceNode(chosen.node, chosen.why, chosen.notes, lags)
     # The maintenance window is closed, and only the roll annotation overrides that.
@@ -307,12 +310,27 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
     return _defer_restarts(outdated, state.permission)
 
 
-def _compare_with_target(member: UpgradeNode, *, is_broken: bool) -> NodeState:
+def _sample_baseline(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, now: datetime) -> Decision | None:
+    """The next step of sampling the cluster before the first broker gets the change; None if the node may restart."""
+    has_changed_broker = any(member.node.broker and not member.proven for member in state.members)
+    if has_changed_broker or state.is_cluster_broken or not baseline.needs_samples(record.baseline, policy, now):
+        return None
+    _, brokers = find_compared_brokers(state.members)
+    client_seconds = seconds_of_client_baseline(policy) if len(brokers) > 1 else 0
+    if not baseline.has_enough_samples(state.samples, client_seconds):
+        why = "Sluice is measuring the nodes and their clients for up to a minute, before it restarts the canary"
+        return SampleBaseline(why, client_seconds=client_seconds)
+    sampled = baseline.add_samples(record.baseline, state.samples, state.members, client_seconds, now)
+    return RecordUpgrade(record.model_copy(update={"baseline": sampled}), "")
+
+
+def _compare_with_target(member: UpgradeNode, canary_rank: int, *, is_broken: bool) -> NodeState:
     """The node as the restart gate should see it: stale if it lacks the upgrade's revision, and stuck if broken."""
     return dataclasses.replace(
         member.node,
         why_stale=member.why_target,
         lacks=member.target_lacks,
+        canary_rank=canary_rank,
         health=NodeHealth.STUCK if is_broken else member.node.health,
     )
 
@@ -331,108 +349,112 @@ def _soak(
     """The next step of the soak, in which the upgraded nodes are observed before the upgrade continues.
 
     The step is to keep observing, to roll back, or to record that the checks have passed. It is None if no soak is due.
-    Bad measurements only pause the upgrade while a disturbance, such as another node that is down, may explain them. An
-    UNSETTLED verdict may still improve, and causes a rollback only after the progress deadline.
+    Bad measurements only pause the upgrade while a disturbance, such as another node that is down, may explain them.
     """
     seconds = soak_seconds(upgraded, state.members, policy)
     if seconds == 0:
         return None
-    since = watched_since(upgraded) or now
-    end = since + timedelta(seconds=seconds)
-    disturbances = _list_soak_disturbances(record, upgraded, state)
-    early_verdict = _assess_early_failures(upgraded, state, policy)
-    if early_verdict.result is AnalysisResult.FAILED and not disturbances:
+    early_verdict = assess_early_failures(state, policy)
+    if early_verdict.result is AnalysisResult.FAILED and not list_soak_disturbances(record, upgraded, state):
         return _begin_rollback(record, early_verdict.why)
     progress = _share(state, upgraded)
-    if now < end:
-        watched = f"{progress}; Sluice is observing the result until {format_time(end)}"
-        unanswered = describe_silent_queries(state.window.answers)
-        return SoakNodes(f"{watched}; {unanswered}" if unanswered else watched, paused=bool(unanswered))
-    # A node that catches up is busy and slow, so it is measured afterwards.
-    if behind := [f"node {node.id} is catching up" for node in record.nodes if node.behind_since or node.waits_for]:
-        return SoakNodes(f"{progress}: {'; '.join(behind)}", paused=True)
-    verdict = _assess_soak(record, upgraded, state, policy, warm=now - since >= WARM_AFTER)
+    end = find_soak_end(record.soak, seconds)
+    if end is None:
+        if obstacles := list_soak_obstacles(record, upgraded, state, policy, now):
+            is_late = now - (watched_since(upgraded) or now) >= timedelta(seconds=seconds)
+            return SoakNodes(f"{progress}: {'; '.join(obstacles)}", paused=is_late)
+        return RecordUpgrade(record.model_copy(update={"soak": start_soak_clock(record.soak, upgraded, now)}), "")
+    if now >= end:
+        return _judge_soak(record, upgraded, state, policy, end, now)
+    # Nobody should have to wait for the end of a long soak to learn that clients fail.
+    clients = check_clients(record, state, policy, min(seconds, ENOUGH_SAMPLED_SECONDS), now)
+    if paused := _pause_for_clients(record, clients, progress, now):
+        return paused
+    watched = f"{progress}; Sluice is observing the result until {format_time(end)}"
+    unanswered = describe_silent_queries(state.window.answers)
+    return SoakNodes(f"{watched}; {unanswered}" if unanswered else watched, paused=bool(unanswered))
+
+
+def _judge_soak(
+    record: UpgradeStatus,
+    upgraded: Sequence[UpgradeNode],
+    state: ObservedUpgrade,
+    policy: Upgrade,
+    end: datetime,
+    now: datetime,
+) -> Decision:
+    """The step after a soak's ``end``. An UNSETTLED verdict causes a rollback only after the progress deadline."""
+    seconds = soak_seconds(upgraded, state.members, policy)
+    progress = _share(state, upgraded)
+    deadline = timedelta(seconds=policy.progress_deadline_seconds)
     measured_since = max(end, undisturbed_since(record, state.members) or end)
-    overdue = now - measured_since > timedelta(seconds=policy.progress_deadline_seconds)
-    match verdict.result:
-        case AnalysisResult.FAILED | AnalysisResult.UNSETTLED if disturbances:
-            why = f"{'; '.join(verdict.why)}. That may be because {', '.join(disturbances)}"
-            return SoakNodes(f"{progress}: {why}", paused=True)
-        case AnalysisResult.FAILED:
-            return _begin_rollback(record, verdict.why)
-        case AnalysisResult.UNSETTLED if overdue:
-            return _begin_rollback(record, verdict.why)
-        case AnalysisResult.UNSETTLED | AnalysisResult.UNKNOWN:
-            return SoakNodes(f"{progress}: {'; '.join(verdict.why)}", paused=True)
-    return _record_passed_soak(record, upgraded, state, seconds)
+    disturbances = list_soak_disturbances(record, upgraded, state)
+    warm = now - (watched_since(upgraded) or now) >= WARM_AFTER
+    measured = assess_measurements(record, upgraded, state, policy, warm=warm)
+    clients = check_clients(record, state, policy, seconds, now)
+
+    failing_since = datetime.fromisoformat(record.clients_failing_since) if record.clients_failing_since else now
+    evidence = measured.list_evidence(overdue=now - measured_since > deadline)
+    if not list_client_disturbances(state):
+        evidence += clients.verdict.list_evidence(overdue=now - max(measured_since, failing_since) > deadline)
+    if evidence and not disturbances:
+        return _begin_rollback(record, evidence)
+
+    disturbances = disturbances or list_client_disturbances(state)
+    excuse = f". That may be because {', '.join(disturbances)}" if disturbances else ""
+    if paused := _pause_for_clients(record, clients, progress, now, excuse):
+        return paused
+    if measured.result is not AnalysisResult.PASSED:
+        is_missing = measured.result is AnalysisResult.UNKNOWN
+        return SoakNodes(f"{progress}: {'; '.join(measured.why)}{'' if is_missing else excuse}", paused=True)
+    if not clients.conclusive:
+        # The last sample follows the end of the soak by a few seconds, which isn't worth reporting as a pause.
+        is_late = now - end > timedelta(seconds=ENOUGH_SAMPLED_SECONDS)
+        return SoakNodes(f"{progress}: {'; '.join(clients.verdict.why)}", paused=is_late)
+    return _record_passed_soak(record, upgraded, state, seconds, "; ".join(clients.verdict.why))
+
+
+def _pause_for_clients(
+    record: UpgradeStatus, clients: ClientCheck, progress: str, now: datetime, excuse: str = ""
+) -> Decision | None:
+    """Begin, continue or end the pause in which clients fail on the upgraded brokers; None if there is none."""
+    is_paused = record.clients_failing_since is not None
+    found = f"{progress}: {'; '.join(clients.verdict.why)}{excuse}"
+    if clients.are_clients_failing and not is_paused:
+        paused = record.model_copy(update={"clients_failing_since": format_time(now)})
+        return RecordUpgrade(paused, f"the upgrade is paused, because clients fail. {found}. {_CLIENTS_ADVICE}", True)
+    if not is_paused:
+        return None
+    if clients.verdict.result is AnalysisResult.PASSED:
+        resumed = record.model_copy(update={"clients_failing_since": None})
+        return RecordUpgrade(resumed, "the upgrade continues, because clients no longer fail on the upgraded brokers")
+    return SoakNodes(f"{found}. {_CLIENTS_ADVICE}", paused=True)
 
 
 def _record_passed_soak(
-    record: UpgradeStatus, upgraded: Sequence[UpgradeNode], state: ObservedUpgrade, seconds: int
+    record: UpgradeStatus, upgraded: Sequence[UpgradeNode], state: ObservedUpgrade, seconds: int, clients: str
 ) -> RecordUpgrade:
-    """Record that the ``upgraded`` nodes have passed a soak of ``seconds``, so that the upgrade can continue."""
+    """Record that the ``upgraded`` nodes have passed a soak of ``seconds``. ``clients``: the result of their check."""
+    with_loads = baseline.add_loads(record.baseline, state.members, state.window.loads)
     passed = record.model_copy(
         update={
             "soaked": len(upgraded),
+            "soak": None,
+            "clients": clients or record.clients,
             "nodes": reset_interruptions(record.nodes),
-            "baseline": add_loads(record.baseline, state.members, state.window.loads),
+            "baseline": baseline.drop_unsteady_offsets(with_loads, state.samples),
         }
     )
-    return RecordUpgrade(
-        passed,
+    message = (
         f"the checks passed after {seconds} s of observation, with {len(upgraded)} of {_count_nodes(state)} nodes "
-        "upgraded",
+        "upgraded"
     )
-
-
-def _list_soak_disturbances(
-    record: UpgradeStatus, upgraded: Sequence[UpgradeNode], state: ObservedUpgrade
-) -> list[str]:
-    """The circumstances that could explain bad measurements, so that the new revision isn't blamed for them."""
-    disturbances = list_disturbances(state.all_nodes, state.kafka)
-    excused = {node.id for node in record.nodes if node.waits_for or (node.behind_since and node.id in state.gaining)}
-    disturbances += [f"{member.node.name} is catching up" for member in upgraded if member.node.id in excused]
-    if state.returning:
-        disturbances.append(f"{state.returning} is catching up after a requested restart")
-    return disturbances
-
-
-def _find_probed_brokers(upgraded: Sequence[UpgradeNode], state: ObservedUpgrade) -> tuple[set[int], set[int]]:
-    """The brokers whose probe results count: the upgraded ones, and those with a proven revision to compare with."""
-    nodes = [member.node for member in state.members]
-    probed = {node.id for node in nodes if node.broker and not (node.leaving or node.drained or node.idle)}
-    upgraded_ids = {member.node.id for member in upgraded}
-    proven_ids = {member.node.id for member in state.members if member.proven}
-    return probed & upgraded_ids, probed & proven_ids
-
-
-def _assess_early_failures(upgraded: Sequence[UpgradeNode], state: ObservedUpgrade, policy: Upgrade) -> AnalysisVerdict:
-    """The verdict on failed probes and queries, which can end a soak before its time is over."""
-    brokers, others = _find_probed_brokers(upgraded, state)
-    return gravest_verdict(
-        assess_probe_failures(brokers, others, state.window.measured, policy.analysis),
-        assess_query_failures(state.window.answers, policy.analysis.failure_limit),
-    )
-
-
-def _assess_soak(
-    record: UpgradeStatus, upgraded: Sequence[UpgradeNode], state: ObservedUpgrade, policy: Upgrade, *, warm: bool
-) -> AnalysisVerdict:
-    """The verdict on the probe, the nodes' load and the Prometheus queries at the end of a soak."""
-    brokers, others = _find_probed_brokers(upgraded, state)
-    down = {member.node.id for member in state.members if member.hopeless}
-    millis_before = record.baseline.latency_millis if record.baseline else None
-    peers = find_peers(upgraded, state.members)
-    loads_before = recall_loads(record.baseline, upgraded)
-    return gravest_verdict(
-        assess_probes(brokers, others, state.window, policy.analysis, down, warm=warm, millis_before=millis_before),
-        assess_loads(peers, state.window.loads, policy.analysis.load, warm=warm, before=loads_before),
-        assess_answers(state.window.answers, policy.analysis.failure_limit),
-    )
+    return RecordUpgrade(passed, join_sentences(filter(None, [message, clients])))
 
 
 def _begin_rollback(record: UpgradeStatus, why: Sequence[str]) -> RecordUpgrade:
-    back = record.model_copy(update={"phase": UpgradePhase.ROLLING_BACK, "evidence": list(why), "withdrawn": None})
+    changes = {"phase": UpgradePhase.ROLLING_BACK, "evidence": list(why), "withdrawn": None}
+    back = record.model_copy(update=changes | _NO_SOAK)
     return RecordUpgrade(back, f"rolling back the upgrade ({record.what}): {'; '.join(why)}", warning=True)
 
 
@@ -480,7 +502,8 @@ def _withdraw(record: UpgradeStatus, state: ObservedUpgrade) -> Decision:
     stuck = any(member.node.health is NodeHealth.STUCK or member.node.certificate_expired for member in state.members)
     if release_only and not stuck and not state.permission.granted:
         return _defer_restarts([member for member in state.members if not member.current], state.permission)
-    back = record.model_copy(update={"phase": UpgradePhase.ROLLING_BACK, "evidence": [WITHDRAWN], "withdrawn": True})
+    changes = {"phase": UpgradePhase.ROLLING_BACK, "evidence": [WITHDRAWN], "withdrawn": True}
+    back = record.model_copy(update=changes | _NO_SOAK)
     return RecordUpgrade(back, f"rolling back the upgrade ({record.what}): {WITHDRAWN}")
 
 

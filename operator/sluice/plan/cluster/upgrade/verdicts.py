@@ -25,6 +25,11 @@ class AnalysisVerdict:
     result: AnalysisResult
     why: Sequence[str] = ()
 
+    def list_evidence(self, *, overdue: bool) -> list[str]:
+        """The reasons for a rollback, if any. ``overdue``: the time in which the nodes had to recover is over."""
+        has_failed = self.result is AnalysisResult.FAILED or (self.result is AnalysisResult.UNSETTLED and overdue)
+        return list(self.why) if has_failed else []
+
 
 def gravest_verdict(*verdicts: AnalysisVerdict) -> AnalysisVerdict:
     """The worst result among the verdicts, with the reasons of all verdicts that have this result."""

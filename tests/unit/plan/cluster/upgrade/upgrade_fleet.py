@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -17,11 +17,13 @@ from sluice.plan.cluster.restart_gate import (
     RestartNode,
 )
 from sluice.plan.cluster.upgrade import node_revisions, steps
+from sluice.plan.cluster.upgrade.client_samples import ClientSample
 from sluice.plan.cluster.upgrade.node_revisions import NodeRevisions, RevisionAssignment, asks_for_same_spec
+from sluice.plan.cluster.upgrade.observed_upgrade import ObservedUpgrade
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, SoakWindow
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
-from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, ObservedUpgrade, RecordUpgrade
+from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, RecordUpgrade
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
 from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
 from sluice.plan.times import format_time
@@ -56,6 +58,7 @@ class Played:
     idle: bool = False
     """It is away, and other brokers have its replicas."""
     restarting: bool = False
+    sick_since: datetime | None = None
 
 
 @dataclass
@@ -87,6 +90,11 @@ class Fleet:
     """The number of partitions, of ten, in which a broker isn't in sync."""
     gaining: set[int] = field(default_factory=set)
     leftover: Sequence[NodeState] = ()
+    policy: Upgrade = POLICY
+    sample: Callable[[float], ClientSample] = ClientSample
+    """The state of the clients at a time. By default the cluster is idle."""
+    observed: Mapping[str, Any] = field(default_factory=dict)
+    """Further fields of `ObservedUpgrade`."""
 
     def __post_init__(self) -> None:
         self.nodes = [Played(number, roles) for number, roles in enumerate(self.roles)]
@@ -142,6 +150,7 @@ class Fleet:
             recovering=node.recovering,
             idle=node.idle,
             restarting=node.restarting,
+            sick_since=node.sick_since,
         )
         return UpgradeNode(
             node=state,
@@ -197,8 +206,16 @@ class Fleet:
             vetoes=self.vetoes,
             gaining=self.gaining,
             leftover=[UpgradeNode(node) for node in self.leftover],
+            samples=self.list_samples(),
         )
-        return steps.plan_upgrade_step(self.record, seen, POLICY, self.now)
+        return steps.plan_upgrade_step(self.record, replace(seen, **self.observed), self.policy, self.now)
+
+    def list_samples(self) -> list[ClientSample]:
+        """Samples at intervals of ten seconds: those of the running soak, or else of the last minute."""
+        now = self.now.timestamp()
+        soak = self.record.soak if self.record else None
+        begin = datetime.fromisoformat(soak.since).timestamp() if soak and soak.since else now - 60
+        return [self.sample(at) for at in range(int(max(begin, now - 610)), int(now) + 1, 10)]
 
     def act(self, decision: Decision, *, dies: bool = False) -> None:
         """Carry out; an operator that ``dies`` writes the StatefulSet, and doesn't delete the pod."""

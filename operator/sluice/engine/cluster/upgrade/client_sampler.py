@@ -1,0 +1,168 @@
+"""Samples the nodes' counters and the clients' offsets, before an upgrade's canary restarts and during its soaks.
+
+The samples end with the process. The upgrade's status keeps what they have shown before the canary, and the next
+operator samples a running soak again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from sluice.api.objects import Key
+from sluice.api.replay_rewind import RESERVED_GROUPS
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
+from sluice.engine.cluster.upgrade.measurements import ReadNode
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError
+from sluice.manifests import names
+from sluice.manifests.node import Node
+from sluice.observability.http_pages import FetchError
+from sluice.plan.cluster.upgrade import client_samples
+from sluice.plan.cluster.upgrade.client_samples import ClientSample, WatchedOffset
+from sluice.plan.cluster.upgrade.load_analysis import LoadCounters
+from sluice.plan.kafka_types import TopicPartition
+
+_OUTDATED_SECONDS: Final = 300
+"""After such a gap, as while the restart gate was closed, the sampling before the canary begins again."""
+_READ_SECONDS: Final = 8
+"""The time for reading the offsets. A broker that hangs must not hold up the reconciliation that would roll it back."""
+
+
+@dataclass
+class _Series:
+    """The samples of one period. ``offsets`` are those that they contain; None until they are chosen."""
+
+    period: str
+    offsets: Collection[WatchedOffset] | None
+    samples: Sequence[ClientSample] = field(default=())
+
+
+class ClientSampler:
+    """Takes and remembers the samples of each cluster that is being upgraded."""
+
+    def __init__(self, context: Context, read: ReadNode) -> None:
+        self._context = context
+        self._read = read
+        self._series: dict[Key, _Series] = context.index.make_cluster_cache()
+
+    def drop_samples(self, key: Key) -> None:
+        """Release a cluster's samples, because its upgrade doesn't need them any more."""
+        self._series.pop(key, None)
+
+    async def sample_baseline(
+        self, key: Key, nodes: Sequence[Node], snapshot: KafkaSnapshot, upgrade: str, client_seconds: int
+    ) -> Sequence[ClientSample]:
+        """The samples before the canary of the ``upgrade`` restarts. If ``client_seconds`` is 0, only of the nodes."""
+        period = f"before {upgrade}"
+        series = self._series.get(key)
+        now = self._context.clock().timestamp()
+        if (
+            series is None
+            or series.period != period
+            or any(now - s.at > _OUTDATED_SECONDS for s in series.samples[-1:])
+        ):
+            series = self._series[key] = _Series(period, None if client_seconds else ())
+        return await self._add_sample(series, nodes, snapshot, client_seconds)
+
+    async def sample_soak(
+        self,
+        key: Key,
+        nodes: Sequence[Node],
+        snapshot: KafkaSnapshot,
+        since: str,
+        offsets: Collection[WatchedOffset],
+        seconds: int,
+    ) -> Sequence[ClientSample]:
+        """The samples of ``offsets`` in the soak of ``seconds`` whose clock runs ``since`` that time."""
+        period = f"soak {since}"
+        series = self._series.get(key)
+        if series is None or series.period != period:
+            series = self._series[key] = _Series(period, offsets)
+        return await self._add_sample(series, nodes, snapshot, min(seconds, client_samples.ENOUGH_SAMPLED_SECONDS))
+
+    async def _add_sample(
+        self, series: _Series, nodes: Sequence[Node], snapshot: KafkaSnapshot, seconds: int
+    ) -> Sequence[ClientSample]:
+        if client_samples.is_sample_due(series.samples, seconds, self._context.clock().timestamp()):
+            counters, sample = await asyncio.gather(self._read_nodes(nodes), self._read_offsets(series, snapshot))
+            samples = [*series.samples, replace(sample, nodes=counters)]
+            series.samples = client_samples.select_latest(samples, client_samples.LONGEST_JUDGED_SECONDS)
+        return series.samples
+
+    async def _read_nodes(self, nodes: Sequence[Node]) -> dict[int, LoadCounters]:
+        """The counters of the nodes that respond. The analysis reports those that are missing."""
+
+        async def read(node: Node) -> LoadCounters | None:
+            try:
+                return await self._read(f"{node.host}:{names.METRICS_PORT}", node.is_broker, self._context.clock)
+            except FetchError:
+                return None
+
+        readings = await asyncio.gather(*map(read, nodes))
+        return {node.id: reading for node, reading in zip(nodes, readings, strict=True) if reading is not None}
+
+    async def _read_offsets(self, series: _Series, snapshot: KafkaSnapshot) -> ClientSample:
+        at = self._context.clock().timestamp()
+        try:
+            if series.offsets is None:
+                series.offsets = await _choose_offsets(snapshot)
+                at = self._context.clock().timestamp()
+            async with asyncio.timeout(_READ_SECONDS):
+                return await _sample_offsets(snapshot, series.offsets, at)
+        except KafkaError as error:
+            return ClientSample(at, error=error.message)
+        except TimeoutError:
+            return ClientSample(at, error=f"a broker didn't respond within {_READ_SECONDS} s")
+
+
+async def _choose_offsets(snapshot: KafkaSnapshot) -> list[WatchedOffset]:
+    """Choose a bounded number of end offsets and committed offsets."""
+    topics = await snapshot.topics()
+    sizes: Counter[str] = Counter()
+    if len(topics) > client_samples.MOST_TOPICS:
+        for log_dir in await snapshot.log_dirs():
+            for replica in log_dir.replicas:
+                sizes[replica.topic] += replica.size_bytes
+    places = client_samples.choose_partitions(client_samples.choose_topics(topics.values(), sizes))
+    if not places:
+        return []
+    committed = await snapshot.admin.each_group_offsets(dict.fromkeys(await _choose_groups(snapshot.admin)))
+    return [*map(WatchedOffset, places), *client_samples.choose_commits(committed.found, frozenset(places))]
+
+
+async def _choose_groups(admin: KafkaAdmin) -> list[str]:
+    """The clients' groups that are sampled. If there are too many, those with the most members are chosen."""
+    groups = sorted(name for name in await admin.list_groups() if not name.startswith(RESERVED_GROUPS))
+    if len(groups) > client_samples.MOST_GROUPS:
+        described = (await admin.each_group(groups)).found
+        groups.sort(key=lambda name: -described[name].members if name in described else 0)
+    return groups[: client_samples.MOST_GROUPS]
+
+
+async def _sample_offsets(snapshot: KafkaSnapshot, watched: Collection[WatchedOffset], at: float) -> ClientSample:
+    """Read the ``watched`` offsets, and the end offsets of all their partitions."""
+    if not watched:
+        return ClientSample(at)
+    admin = snapshot.admin
+    topics = await snapshot.topics()
+    places = sorted({offset.place for offset in watched})
+    by_group: dict[str, list[TopicPartition]] = {}
+    for offset in watched:
+        if offset.group:
+            by_group.setdefault(offset.group, []).append(offset.place)
+    ends, commits = await asyncio.gather(admin.each_latest_offset(places, topics), admin.each_group_offsets(by_group))
+    offsets = {WatchedOffset(place): end for place, end in ends.found.items()}
+    for group, committed in commits.found.items():
+        offsets |= {WatchedOffset(place, group): offset for place, offset in committed.items() if place in ends.found}
+    leaders: Mapping[TopicPartition, int] = {
+        place: leader
+        for leader, led in (await admin.partitions_by_leader(list(ends.found), topics)).items()
+        for place in led
+    }
+    coordinators = await admin.each_coordinator(list(commits.found))
+    return ClientSample(at, offsets=offsets, leaders=leaders, coordinators=coordinators.found)

@@ -1,0 +1,115 @@
+"""The verdict on upgraded brokers by what happens to the cluster's own clients.
+
+Two witnesses are heard, because each alone can be wrong. A *refusal* (`client_refusals`) can be a new client with a
+wrong password, and a *silence* (`client_silences`) can be a batch job that has ended.
+
+=====================================================================  =============================================
+Evidence                                                               Verdict
+=====================================================================  =============================================
+A refusal and any silence, or an error that only a change explains     FAILED: roll back
+Failed logins alone, or silence on an upgraded broker alone            UNSETTLED: pause, roll back after the deadline
+Any other refusal alone                                                UNKNOWN: pause until it ends or is accepted
+The silence of a whole topic or group alone, or nothing                PASSED
+=====================================================================  =============================================
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.upgrade import UpgradeBaseline
+from sluice.plan.cluster.upgrade.baseline import recall_failure_rates, recall_steady_offsets
+from sluice.plan.cluster.upgrade.client_counters import FailureKind
+from sluice.plan.cluster.upgrade.client_refusals import ClientRefusal, find_refusals, measure_failure_rates
+from sluice.plan.cluster.upgrade.client_samples import ClientSample
+from sluice.plan.cluster.upgrade.client_silences import ClientSilence, describe_silences, find_silences, has_grown
+from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict
+from sluice.plan.text import format_count, join_some, name_items
+
+_RECENTLY: Final = timedelta(days=7)
+_MOST_REFUSALS: Final = 4
+"""The number of refusals that a message describes."""
+
+
+def assess_clients(
+    samples: Sequence[ClientSample], baseline: UpgradeBaseline, upgraded: Collection[int], unchanged: Collection[int]
+) -> AnalysisVerdict:
+    """The verdict on the ``upgraded`` brokers in the samples. A passed verdict says how well clients tested them."""
+    earlier = recall_failure_rates(baseline)
+    comparable = [broker for broker in sorted(upgraded) if broker in earlier]
+    refusals = [refusal for broker in comparable for refusal in find_refusals(samples, broker, unchanged, earlier)]
+    silences = find_silences(samples, recall_steady_offsets(baseline), upgraded)
+    local = [silence for silence in silences if silence.local]
+    if not refusals and not local:
+        unread = [broker for broker in sorted(upgraded) if measure_failure_rates(samples, broker) is None]
+        unread = sorted({*unread, *(broker for broker in upgraded if broker not in earlier)})
+        return AnalysisVerdict(AnalysisResult.PASSED, _describe_pass(samples, baseline, upgraded, silences, unread))
+
+    why = [refusal.describe() for refusal in refusals[:_MOST_REFUSALS]]
+    if not refusals:
+        why = [f"{one}, although the partitions on unchanged brokers continue" for one in describe_silences(local)]
+    elif silences:
+        why += describe_silences(silences)
+    elif served := _describe_served(samples, baseline, upgraded):
+        why.append(f"the clients of {_name_brokers(upgraded)} use {served}, among others")
+    return AnalysisVerdict(_weigh(refusals, silences), why)
+
+
+def _weigh(refusals: Sequence[ClientRefusal], silences: Sequence[ClientSilence]) -> AnalysisResult:
+    """The result if there is a refusal or a local silence, as in the table at the top."""
+    if (refusals and silences) or any(refusal.failure.is_caused_by_broker for refusal in refusals):
+        return AnalysisResult.FAILED
+    if not refusals or any(refusal.failure.kind is FailureKind.LOGIN for refusal in refusals):
+        return AnalysisResult.UNSETTLED
+    return AnalysisResult.UNKNOWN
+
+
+def describe_recent_settings(changed: Mapping[str, str], now: datetime) -> list[str]:
+    """A message on the dynamic settings that changed recently. ``changed`` has the time of each setting's change.
+
+    A limit on connections spares those that are open, so it takes effect at the next restart, whatever its reason is.
+    """
+    latest_first = sorted(((at, name) for name, at in changed.items()), reverse=True)
+    recent = [f"{name} ({at})" for at, name in latest_first if now - datetime.fromisoformat(at) <= _RECENTLY]
+    if not recent:
+        return []
+    return [f"these settings changed recently without a canary, and a rollback doesn't undo them: {join_some(recent)}"]
+
+
+def _describe_pass(
+    samples: Sequence[ClientSample],
+    baseline: UpgradeBaseline,
+    upgraded: Collection[int],
+    silences: Sequence[ClientSilence],
+    unread: Sequence[int],
+) -> list[str]:
+    """Messages on the clients that have tested the upgraded brokers, and on the limits of that test."""
+    brokers = _name_brokers(upgraded)
+    if served := _describe_served(samples, baseline, upgraded):
+        messages = [f"clients kept using {served} on {brokers}"]
+    else:
+        messages = [f"no client with steady traffic tested {brokers}"]
+    messages += [f"{one}, but no broker refused clients" for one in describe_silences(silences)]
+    if unread:
+        counters = f"the counters of {format_count(len(unread), 'broker')} on port 9404"
+        messages.append(f"only offsets were checked, because Sluice couldn't read {counters}")
+    return messages
+
+
+def _describe_served(samples: Sequence[ClientSample], baseline: UpgradeBaseline, upgraded: Collection[int]) -> str:
+    """The steady topics and groups whose offsets grew on the upgraded brokers, in words; empty if there are none."""
+    latest = samples[-1]
+    subjects = {
+        offset.subject
+        for offset in recall_steady_offsets(baseline)
+        if latest.leaders.get(offset.place) in upgraded or latest.coordinators.get(offset.group) in upgraded
+        if has_grown(samples, offset)
+    }
+    by_noun = {noun: sorted(name for kind, name in subjects if kind == noun) for noun in ("topic", "group")}
+    return " and ".join(name_items(noun, names) for noun, names in by_noun.items() if names)
+
+
+def _name_brokers(brokers: Collection[int]) -> str:
+    return name_items("broker", [str(broker) for broker in sorted(brokers)])
