@@ -31,6 +31,7 @@ from hack.cache import locked
 
 GROUPS = {
     "upgrade": ("upgrade",),  # takes longest of those by themselves, and what runs alone would wait for it
+    "canary": ("canary",),
     "trio": ("chaos", "idempotence", "lost_disk", "lost_machine", "node_died", "quickstart", "rolling", "runbooks"),
     "solo": (),
     "disaster": ("disaster", "switchover"),

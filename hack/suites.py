@@ -155,6 +155,7 @@ SUITES: Final = (
                 *_integration("cluster/test_upgrade.py", "cluster/test_log_recovery.py"),
                 *_scenarios("test_upgrade.py"),
             ),
+            "canary": _scenarios("test_canary.py"),
             # One fixture builds the images of the first three releases.
             "releases": _scenarios("test_releases.py"),
             "standby": _scenarios(
@@ -265,6 +266,7 @@ SKIPS: Final = {
         "e2e/test_releases.py",
     ),
     "on another Kubernetes than the embedded one": _scenarios(
+        "test_canary.py::test_a_canary_that_rejects_its_followers_is_rolled_back_without_losing_a_record",
         "test_cluster.py::test_a_volume_with_a_size_limit_fills_up_and_is_deleted_with_its_claim",
         "test_cluster.py::test_a_pod_cannot_connect_to_anything_outside_kubernetes",
         "test_dashboards.py",

@@ -51,6 +51,15 @@ def processes(node: int | None = None) -> list[int]:
     )
 
 
+def find_pod(uid: str) -> Path:
+    """The cgroup that controls a pod's CPU time. Raises LookupError if the pod doesn't run on this computer."""
+    for parent in _parents():
+        if any((parent / setting).exists() for setting in _SHARES):
+            for folder in parent.glob(f"kubepods/**/pod{uid}"):
+                return folder
+    raise LookupError(f"the pod with the uid {uid} has no cgroup")
+
+
 def remove(timeout: float = 5) -> None:
     """Remove the parents and all below. Raises TimeoutError if something still runs in one."""
     deadline = time.monotonic() + timeout

@@ -1,0 +1,1 @@
+"""The benchmark of canaries that are judged by their clients, and of failover from a sick leader."""

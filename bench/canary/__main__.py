@@ -1,0 +1,138 @@
+"""``python -m bench.canary``: whether a canary stops bad changes and lets harmless ones pass, with real clients.
+
+Each case runs on three Kafka nodes in pods, and is stored when it ends. The parts ``bad``, ``harmless`` and ``further``
+each take less than an hour on one Kafka cluster. The clients' logs are kept in ``artifacts/canary-<case>/``.
+"""
+
+from __future__ import annotations
+
+import argparse
+import secrets
+import shutil
+import time
+import traceback
+from collections import deque
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Final
+
+from rich.console import Console
+
+from bench.canary.results import Results, describe
+from bench.common import tell
+from e2e.canary.bad_changes import BAD_CHANGES, SICK_LEADER
+from e2e.canary.case import Case
+from e2e.canary.further_changes import FURTHER_CHANGES
+from e2e.canary.harmless import HARMLESS
+from e2e.canary.trial import Findings, Trial, create_cluster
+from e2e.cluster.provider import choose
+from e2e.support import artifacts, objects
+from e2e.support.cluster import KafkaCluster
+from e2e.support.environment import SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, prepare, run
+
+RESULTS: Final = Path(__file__).parents[1] / "results" / "canary.json"
+PARTS: Final = {"bad": (*BAD_CHANGES, SICK_LEADER), "harmless": HARMLESS, "further": FURTHER_CHANGES}
+CASES: Final = {case.name: case for part in PARTS.values() for case in part}
+_STAGGER_SECONDS: Final = 20
+"""The time between the starts of two Kafka clusters, so that their brokers don't all restart together."""
+
+
+class Runner:
+    """Runs cases one after another, and reuses a Kafka cluster for as long as they pass."""
+
+    def __init__(self, environment: Environment) -> None:
+        self._environment = environment
+        self._namespace: str | None = None
+        self._cluster: KafkaCluster | None = None
+
+    def run(self, case: Case) -> Findings:
+        """Run a case. An unexpected error is recorded in the findings, so that the other cases still run."""
+        folder = artifacts.ROOT / f"canary-{case.name}"
+        shutil.rmtree(folder, ignore_errors=True)
+        if case.listeners:
+            self.delete_cluster()
+        findings = Findings()
+        try:
+            trial = Trial(self._cluster or self._create_cluster(case), folder)
+            findings = trial.findings
+            trial.run(case.play)
+        except Exception as error:  # noqa: BLE001 - recorded as the result of the case
+            traceback.print_exc()
+            # If Sluice has left the cluster broken, the records can't be read, but the case has a result.
+            if not findings.problems:
+                findings.not_measured = f"{type(error).__name__}: {error}"
+        if not findings.passed and self._namespace is not None:
+            artifacts.collect(self._environment.kubectl, folder.name, [SYSTEM_NAMESPACE, self._namespace])
+        if case.own_cluster or not findings.passed:
+            self.delete_cluster()
+        return findings
+
+    def delete_cluster(self) -> None:
+        """Delete the Kafka cluster, if there is one."""
+        if self._namespace is not None:
+            self._environment.kubectl.delete("namespace", self._namespace, wait=False)
+        self._namespace = self._cluster = None
+
+    def _create_cluster(self, case: Case) -> KafkaCluster:
+        self._namespace = f"e2e-canary-{secrets.token_hex(2)}"
+        self._environment.kubectl.apply(objects.namespace(self._namespace))
+        space = self._environment.kubectl.within(self._namespace)
+        self._cluster = create_cluster(space, self._environment.node_address, case.listeners)
+        return self._cluster
+
+
+def main(arguments: Sequence[str] | None = None) -> None:
+    """Run the benchmark. The exit code is 1 if a case failed or wasn't measured."""
+    parser = argparse.ArgumentParser(prog="python -m bench.canary", description=__doc__)
+    parser.add_argument("names", nargs="*", help=f"parts or cases to run (default: all): {', '.join([*PARTS, *CASES])}")
+    parser.add_argument("--clusters", type=int, default=1, help="number of Kafka clusters that run cases side by side")
+    parser.add_argument("--output", type=Path, default=RESULTS, help="path of the result file")
+    options = parser.parse_args(arguments)
+    if unknown := [name for name in options.names if name not in PARTS | CASES]:
+        parser.error(f"there is no part or case called {unknown[0]}")
+    if options.clusters < 1:
+        parser.error("--clusters must be at least 1")
+    if choose().name != "embedded":
+        parser.error("the faults need the embedded Kubernetes cluster: run as root, with SLUICE_CLUSTER=embedded")
+    chosen = dict.fromkeys(case for name in options.names or PARTS for case in _select(name))
+    waiting = deque(sorted(chosen, key=lambda case: -case.minutes))
+    console, results, environment = Console(), Results(options.output), prepare(images=USUAL_IMAGES)
+    circumstances = {"commit": run(["git", "rev-parse", "--short", "HEAD"]).strip(), "clusters": options.clusters}
+    passed = []
+
+    def run_cases(number: int) -> None:
+        time.sleep(number * _STAGGER_SECONDS)
+        runner = Runner(environment)
+        try:
+            while (case := _take(waiting)) is not None:
+                console.print(f"{time.strftime('%X')} {case.name}: {case.description}")
+                findings = runner.run(case)
+                results.add(case, findings, circumstances)
+                passed.append(findings.passed)
+                console.print(f"{time.strftime('%X')} {case.name}: {describe(case, findings)['result']}")
+        finally:
+            runner.delete_cluster()
+
+    with ThreadPoolExecutor(options.clusters) as pool:
+        try:
+            list(pool.map(run_cases, range(options.clusters)))
+        finally:
+            waiting.clear()  # after an interrupt, no further case starts
+    tell(console, results, options.output)
+    raise SystemExit(int(not all(passed)))
+
+
+def _select(name: str) -> Sequence[Case]:
+    return PARTS[name] if name in PARTS else [CASES[name]]
+
+
+def _take(waiting: deque[Case]) -> Case | None:
+    try:
+        return waiting.popleft()
+    except IndexError:
+        return None
+
+
+if __name__ == "__main__":
+    main()
