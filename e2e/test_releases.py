@@ -1,4 +1,7 @@
-"""From each earlier release to today's, back, and forward again: Kafka and the workers keep running."""
+"""Kafka and the workers keep running during an upgrade from each earlier release.
+
+Only a rollback to the previous release is supported, so only its scenarios also roll back and upgrade again.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ from e2e.support.cluster import KafkaCluster, numbered
 from e2e.support.environment import SYSTEM_NAMESPACE, Environment, load_command, run
 from e2e.support.kubectl import SCRIPTS, Body, Kubectl, condition
 from e2e.support.object_store import DeployedS3
-from e2e.support.releases import FIRST, FOURTH, SECOND, THIRD, Release, is_known, release
+from e2e.support.releases import FIRST, FOURTH, PREVIOUS, SECOND, THIRD, Release, is_known, release
 from e2e.support.replays import completed, copied, workers
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice import __version__
@@ -80,6 +83,12 @@ def releases(environment: Environment) -> dict[str, Release]:
 def fourth_release(environment: Environment) -> Release:
     """Release 0.4.0, which has its own broker image, so that its scenario needs no other release."""
     return load_release(FOURTH)
+
+
+@pytest.fixture(scope="module")
+def previous_release(environment: Environment) -> Release:
+    """The release before today's, which also has its own broker image."""
+    return load_release(PREVIOUS)
 
 
 @pytest.fixture
@@ -179,20 +188,26 @@ def _wait_ready(space: Kubectl) -> None:
             space.wait_ready(f"{kind.lower()}.sluice.dev", name)
 
 
-def upgrade_roll_back_and_upgrade(
+def change_releases(
     operator: Environment,
     shop: KafkaCluster,
     clients: Sequence[kafka.Config],
+    *,
+    rolls_back: bool,
     after_each: Callable[[], None] = lambda: None,
 ) -> None:
-    """No pod restarts, Kafka stays as it is, and the replay copies each record once."""
+    """Upgrade the operator. With ``rolls_back``, then roll it back and upgrade it again.
+
+    No pod restarts, Kafka stays as it is, and the replay copies each record once.
+    """
     space = shop.space
     pods, in_kafka = list_pods(space), describe_kafka(clients[0])
     [broker_tags] = [list_tags(pod) for pod in shop.pods()]
     assert __version__ not in broker_tags
 
     upgrade = partial(operator.install, chart_values(space))
-    for change in (upgrade, operator.roll_back, upgrade):
+    changes = (upgrade, operator.roll_back, upgrade) if rolls_back else (upgrade,)
+    for change in changes:
         change()
         wait_for_operator(operator, space, clients)
         after_each()
@@ -207,22 +222,20 @@ def upgrade_roll_back_and_upgrade(
     space.run("patch", "replayjob", "again", "--type=merge", "--patch", json.dumps({"spec": {"pace": None}}))
     assert copied(completed(space, "again")) == RECORDS
     found, expected = by_partition(shop.read("copies")), by_partition(shop.read("orders"))
-    check(found, expected, "the operator was upgraded, rolled back and upgraded again")
+    check(found, expected, "the operator's release was changed during the replay")
 
 
-def test_a_replay_continues_and_nothing_restarts_during_an_upgrade_a_downgrade_and_another_upgrade(
+def test_a_replay_continues_and_nothing_restarts_during_an_upgrade_from_release_0_1(
     releases: dict[str, Release], space: Kubectl, operator: Environment
 ) -> None:
     shop = create_shop(operator, space, releases[FIRST])
-    upgrade_roll_back_and_upgrade(operator, shop, [shop.client(), shop.client("teller", listener="password")])
+    change_releases(operator, shop, [shop.client(), shop.client("teller", listener="password")], rolls_back=False)
 
 
-@pytest.mark.timeout(1500)
-def test_snapshot_logins_hold_deletion_window_and_erasure_of_release_0_2_survive_upgrade_and_downgrade(
-    releases: dict[str, Release], space: Kubectl, operator: Environment
-) -> None:
+def check_logins_and_retention(operator: Environment, space: Kubectl, earlier: Release, *, rolls_back: bool) -> None:
+    """A snapshot, two logins, a hold, a deletion window and an Erasure of the earlier release keep working."""
     config = {**objects.CALM, "log.cleaner.backoff.ms": "1000"}
-    shop = create_shop(operator, space, releases[SECOND], keys={}, config=config)
+    shop = create_shop(operator, space, earlier, keys={}, config=config)
     topics = {
         "evidence": {},
         "receipts": {"deletionPolicy": "Delete", "deletionWindow": "1h"},
@@ -250,7 +263,7 @@ def test_snapshot_logins_hold_deletion_window_and_erasure_of_release_0_2_survive
     try:
         space.wait_condition("retentionhold", "case", "Ready", "True", reason="Enforced")
         logins = [shop.client(), previous_login, shop.client("teller", listener="password")]
-        upgrade_roll_back_and_upgrade(operator, shop, logins)
+        change_releases(operator, shop, logins, rolls_back=rolls_back)
         assert not tried(delete_evidence)
     finally:
         space.run("annotate", "retentionhold", "case", "sluice.dev/release=case closed")
@@ -265,6 +278,20 @@ def test_snapshot_logins_hold_deletion_window_and_erasure_of_release_0_2_survive
     wait_until(
         lambda: space.attempt("delete", "namespace", space.namespace, "--dry-run=server").returncode == 0, "free"
     )
+
+
+@pytest.mark.timeout(1500)
+def test_snapshot_logins_hold_deletion_window_and_erasure_of_release_0_2_survive_an_upgrade(
+    releases: dict[str, Release], space: Kubectl, operator: Environment
+) -> None:
+    check_logins_and_retention(operator, space, releases[SECOND], rolls_back=False)
+
+
+@pytest.mark.timeout(1500)
+def test_snapshot_logins_hold_deletion_window_and_erasure_survive_a_rollback(
+    previous_release: Release, space: Kubectl, operator: Environment
+) -> None:
+    check_logins_and_retention(operator, space, previous_release, rolls_back=True)
 
 
 def create_archive(space: Kubectl, s3: DeployedS3, key_file: Path, topics: Body) -> str:
@@ -311,16 +338,11 @@ def get_restore(cluster: Body | None) -> Body:
     return (cluster or {}).get("status", {}).get("restore", {})
 
 
-@pytest.mark.timeout(1500)
-def test_the_archive_and_a_running_restore_of_release_0_3_survive_upgrade_and_downgrade(
-    releases: dict[str, Release],
-    s3: DeployedS3,
-    space: Kubectl,
-    operator: Environment,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
+def check_archive_and_restore(
+    operator: Environment, space: Kubectl, earlier: Release, s3: DeployedS3, tmp_path: Path, *, rolls_back: bool
 ) -> None:
-    shop, spare = create_shop(operator, space, releases[THIRD]), KafkaCluster(space, "spare", "inspector")
+    """The earlier release's archive continues, and the restore that it has started completes."""
+    shop, spare = create_shop(operator, space, earlier), KafkaCluster(space, "spare", "inspector")
     with refuse_second_restore_worker(space):
         url = create_archive(space, s3, tmp_path / "root.key", {"names": ["orders"]})
         archives.wait_for_restore_point(operator, space, "main")
@@ -330,7 +352,7 @@ def test_the_archive_and_a_running_restore_of_release_0_3_survive_upgrade_and_do
         space.wait("messagingcluster", "spare", lambda body: get_restore(body).get("records", 0) > 0)
         pods, before = list_pods(space), space.wait_ready(archives.KIND, "main")["status"]
 
-        upgrade_roll_back_and_upgrade(operator, shop, [shop.client()])
+        change_releases(operator, shop, [shop.client()], rolls_back=rolls_back)
         assert get_restore(spare.body())["phase"] == "Running"
         assert 0 < get_restore(spare.body())["records"] < RECORDS
 
@@ -342,10 +364,11 @@ def test_the_archive_and_a_running_restore_of_release_0_3_survive_upgrade_and_do
     writers = space.list("pods", labels={"app.kubernetes.io/name": "sluice-archive"})
     assert [list_tags(pod) for pod in writers if "deletionTimestamp" not in pod["metadata"]] == [{__version__}]
     assert "main is intact" in space.run("sluice", "archive", "verify", "main", timeout=PATIENCE)
-    monkeypatch.setenv("AWS_ACCESS_KEY_ID", s3.access_key)
-    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", s3.secret_key)
     bucket = (url, f"--endpoint={s3.endpoint}", f"--region={s3.region}", f"--root-key={tmp_path / 'root.key'}")
-    lines = run([str(SCRIPTS / "sluice"), "archive", "read", *bucket, "--topic=orders", "--json"]).splitlines()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("AWS_ACCESS_KEY_ID", s3.access_key)
+        patch.setenv("AWS_SECRET_ACCESS_KEY", s3.secret_key)
+        lines = run([str(SCRIPTS / "sluice"), "archive", "read", *bucket, "--topic=orders", "--json"]).splitlines()
     assert sorted(int(json.loads(line)["value"]) for line in lines) == list(range(RECORDS + 100))
 
     restore = get_restore(spare.wait_ready())
@@ -355,6 +378,20 @@ def test_the_archive_and_a_running_restore_of_release_0_3_survive_upgrade_and_do
     assert kafka.committed_offsets(spare.client(), "readers") == kafka.committed_offsets(shop.client(), "readers")
     for pod in (*shop.pods(), *spare.pods()):
         assert (pod["metadata"]["uid"], count_restarts(pod)) == pods[pod["metadata"]["name"]]
+
+
+@pytest.mark.timeout(1500)
+def test_the_archive_and_a_running_restore_of_release_0_3_survive_an_upgrade(
+    releases: dict[str, Release], s3: DeployedS3, space: Kubectl, operator: Environment, tmp_path: Path
+) -> None:
+    check_archive_and_restore(operator, space, releases[THIRD], s3, tmp_path, rolls_back=False)
+
+
+@pytest.mark.timeout(1500)
+def test_the_archive_and_a_running_restore_survive_a_rollback(
+    previous_release: Release, s3: DeployedS3, space: Kubectl, operator: Environment, tmp_path: Path
+) -> None:
+    check_archive_and_restore(operator, space, previous_release, s3, tmp_path, rolls_back=True)
 
 
 def get_standby(cluster: Body | None) -> Body:
@@ -415,12 +452,12 @@ def identify_standby(spare: KafkaCluster) -> dict[str, str]:
     return found
 
 
-@pytest.mark.timeout(2400)
-def test_a_standby_of_release_0_4_survives_upgrade_and_downgrade_and_can_be_promoted(
-    fourth_release: Release, s3: DeployedS3, space: Kubectl, operator: Environment, tmp_path: Path
+def check_standby(
+    operator: Environment, space: Kubectl, earlier: Release, s3: DeployedS3, tmp_path: Path, *, rolls_back: bool
 ) -> None:
+    """The earlier release's standby keeps following without being filled again, and can then be promoted."""
     # The replay has to outlast the standby's start and its waits for restore points.
-    shop = create_shop(operator, space, fourth_release, pace={"recordsPerSecond": 2})
+    shop = create_shop(operator, space, earlier, pace={"recordsPerSecond": 2})
     space.apply(objects.topic("payments", OWN))
     space.wait_ready("topic", "payments")
     shop.produce("payments", numbered(PAYMENTS))
@@ -430,23 +467,24 @@ def test_a_standby_of_release_0_4_survives_upgrade_and_downgrade_and_can_be_prom
     follow_new_payments(operator, shop, spare)
     identity = identify_standby(spare)
 
-    def check_standby() -> None:
+    def check_following() -> None:
         follow_new_payments(operator, shop, spare)
         assert identify_standby(spare) == identity
 
-    upgrade_roll_back_and_upgrade(operator, shop, [shop.client()], after_each=check_standby)
+    change_releases(operator, shop, [shop.client()], rolls_back=rolls_back, after_each=check_following)
 
     # The group stops among the payments that the earlier release copied, so only its part of the map has the offset.
     consumed = PAYMENTS + PAYMENTS // 2
     from_start = shop.client() | {"auto.offset.reset": "earliest"}
     assert kafka.consume_as_group(from_start, "payers", "payments", consumed) == consumed
     expected = {topic: by_partition(shop.read(topic)) for topic in ("orders", "copies", "payments")}
-    assert len(expected["payments"][0]) == 5 * PAYMENTS
+    changes = 3 if rolls_back else 1
+    assert len(expected["payments"][0]) == (2 + changes) * PAYMENTS
     space.wait(
         "messagingcluster", "spare", lambda body: is_following(body) and not get_standby(body).get("switchoverBlockers")
     )
     assert identify_standby(spare) == identity
-    # The standby has kept its id, and can give the proof of the root key since its upgrade.
+    # The standby has kept its id, and can give the proof of the root key, even if release 0.4.0 has started it.
     space.run("patch", archives.KIND, "main", "--type=merge", "-p", f'{{"spec":{{"standbys":["{identity["id"]}"]}}}}')
     space.run("sluice", "standby", "switchover", "spare")
 
@@ -456,3 +494,17 @@ def test_a_standby_of_release_0_4_survives_upgrade_and_downgrade_and_can_be_prom
     next_offset = spare.read("payments")[consumed].offset
     assert next_offset > consumed, "the workers' transaction markers make the two clusters' offsets differ"
     assert kafka.committed_offsets(spare.client(), "payers") == {("payments", 0): next_offset}
+
+
+@pytest.mark.timeout(2400)
+def test_a_standby_of_release_0_4_survives_an_upgrade_and_can_be_promoted(
+    fourth_release: Release, s3: DeployedS3, space: Kubectl, operator: Environment, tmp_path: Path
+) -> None:
+    check_standby(operator, space, fourth_release, s3, tmp_path, rolls_back=False)
+
+
+@pytest.mark.timeout(2400)
+def test_a_standby_survives_a_rollback_and_can_be_promoted(
+    previous_release: Release, s3: DeployedS3, space: Kubectl, operator: Environment, tmp_path: Path
+) -> None:
+    check_standby(operator, space, previous_release, s3, tmp_path, rolls_back=True)

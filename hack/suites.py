@@ -159,8 +159,13 @@ SUITES: Final = (
             # One fixture builds the images of the first three releases.
             "releases": _scenarios("test_releases.py"),
             "standby": _scenarios(
-                "test_releases.py::test_a_standby_of_release_0_4_survives_upgrade_and_downgrade_and_can_be_promoted"
+                "test_releases.py::test_a_standby_of_release_0_4_survives_an_upgrade_and_can_be_promoted"
             ),
+            "rollback": _scenarios(
+                "test_releases.py::test_snapshot_logins_hold_deletion_window_and_erasure_survive_a_rollback",
+                "test_releases.py::test_the_archive_and_a_running_restore_survive_a_rollback",
+            ),
+            "standby-rollback": _scenarios("test_releases.py::test_a_standby_survives_a_rollback_and_can_be_promoted"),
         },
     ),
     _in_parts(
@@ -261,8 +266,9 @@ SKIPS: Final = {
     "in a shallow clone": (
         "tests/unit/api/test_released_imports.py",
         "tests/unit/bench/test_histories_of_benchmarks.py",
-        "tests/unit/releases/test_plan_warnings.py",
-        "tests/unit/releases/test_read_by_0_4_0.py",
+        "tests/unit/engine/restore/test_after_early_full_copies.py",
+        "tests/unit/releases/",
+        "tests/unit/worker/archiver/test_early_full_copies.py",
         "e2e/test_releases.py",
     ),
     "on another Kubernetes than the embedded one": _scenarios(

@@ -25,8 +25,10 @@ THIRD: Final = "a59a791f"
 FOURTH: Final = "6dc17d0b"
 """Commit of release 0.4.0, which added standbys, with format 1 of handovers, a standby's record and its offset map."""
 FIFTH: Final = "b091b28b"
-"""Commit of release 0.5.0, which is the previous release, and so the only one to which a rollback is supported."""
+"""Commit of release 0.5.0, which added listeners without authentication, and tails of restore points."""
 RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH)
+PREVIOUS: Final = RELEASES[-1]
+"""The only release to which a rollback is supported."""
 _REPORTED: Final = "0.1.0"
 """The version that the first three releases report."""
 _VERSIONS: Final = {

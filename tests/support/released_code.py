@@ -4,6 +4,8 @@ def read_groups(objects):
     from sluice.archive.repository import ArchiveRepository  # the release's
     ...
 assert run_in_release(read_groups, objects) == {"billing": 7}
+
+The default is the previous release, because that is the only one to which a rollback is supported.
 """
 
 from __future__ import annotations
@@ -19,8 +21,11 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.releases import FOURTH, is_known, unpack_release
+from e2e.support.releases import FOURTH, PREVIOUS, is_known, unpack_release
 from hack.cache import cached_folder
+
+OF_OTHER_REGIONS = (FOURTH, PREVIOUS)
+"""The oldest and the newest release that a standby in another region may still run."""
 
 _PROGRAM = """
 import asyncio, inspect, pathlib, pickle, sys
@@ -37,7 +42,7 @@ pathlib.Path(sys.argv[1]).write_bytes(pickle.dumps(result))
 """
 
 
-def run_in_release(function, *arguments, commit=FOURTH):
+def run_in_release(function, *arguments, commit=PREVIOUS):
     """Call a function in another process, in which ``sluice`` and ``tests`` are those of a release.
 
     Only the function's source gets there, so it must import all that it uses. It may be async. Use built-in types for
@@ -63,7 +68,7 @@ def run_in_release(function, *arguments, commit=FOURTH):
         return pickle.loads(result.read_bytes())  # noqa: S301 - written by the process above
 
 
-def restore_in_release(objects, now, commit=FOURTH):
+def restore_in_release(objects, now, commit=PREVIOUS):
     """Restore an archive with a release's operator and workers, at the Unix time ``now``.
 
     ``objects`` are those of a bucket without versions, by name. The result has the restore's ``status``, the

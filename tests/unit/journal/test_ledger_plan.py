@@ -1,4 +1,4 @@
-"""What the ledger has can be read by every release, also by one that an upgrade is rolled back to."""
+"""The ledger keeps its released format, so that entries are readable after an upgrade and after a rollback."""
 
 from __future__ import annotations
 

@@ -51,24 +51,8 @@ SAMPLES = {
     "Snapshot": Snapshot("nightly", "billing", "2026-11-24T10:00:00Z", {}, {}),
 }
 """A value for each type that a sentence takes."""
-READ_BY_0_4_0 = {
-    WarningCode.ARCHIVE_GAPS,
-    WarningCode.COPIED_BEFORE,
-    WarningCode.COPIED_UNLESS_PRESENT,
-    WarningCode.DEAD_LETTERS_TAKEN,
-    WarningCode.EMPTY_RANGE,
-    WarningCode.EMPTY_UNDATED_RANGE,
-    WarningCode.END_NOT_REACHED,
-    WarningCode.OPEN_TRANSACTION,
-    WarningCode.OTHER_TOPIC_UNREAD,
-    WarningCode.SHARED_CREDENTIALS,
-    WarningCode.SHORT_RETENTION,
-    WarningCode.UNDATED_RECORDS,
-    WarningCode.UNKNOWN_COPIES,
-    WarningCode.UNROUTABLE_BEFORE_START,
-    WarningCode.START_DELETED,
-}
-"""The warnings that release 0.4.0 acts on after a rollback, and whose codes it drops."""
+READ_BY_OLD_COMMANDS = {WarningCode.COPIED_BEFORE, WarningCode.UNKNOWN_COPIES}
+"""The warnings that the commands of releases up to 0.4.0 recognize by their wording, to ask before a repeat."""
 
 
 def list_sentence_functions():
@@ -101,10 +85,10 @@ def test_each_sentence_can_be_a_part_of_a_message(rendered):
         assert not re.search(r"None|\[|  |\n|\w\(\w+=", warning.text), warning
 
 
-def test_the_warnings_that_a_rollback_depends_on_are_recognized_without_their_codes(rendered):
+def test_the_warnings_that_old_commands_depend_on_are_recognized_without_their_codes(rendered):
     for warning in rendered:
         translated = translate_released_warning(warning.text)
-        if READ_BY_0_4_0 & {warning.code, translated}:
+        if READ_BY_OLD_COMMANDS & {warning.code, translated}:
             assert translated is warning.code, warning
 
 

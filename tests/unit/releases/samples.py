@@ -1,6 +1,7 @@
 """The samples of stored formats that release 0.4.0 wrote. The file ``0.4.0.json`` must never change.
 
-It is the result of ``run_in_release(write_samples)``, which is kept here to show what the samples contain.
+It is the result of ``run_in_release(write_samples, commit=FOURTH)``, which is kept here to show what the samples
+contain.
 """
 
 import base64

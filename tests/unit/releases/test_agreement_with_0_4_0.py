@@ -3,6 +3,7 @@
 from contextlib import suppress
 from dataclasses import replace
 
+from e2e.support.releases import FOURTH
 from sluice.api.standby import PromotionMode
 from sluice.archive.repository import ArchiveRepository
 from sluice.journal.standby_record import StandbyRecords
@@ -53,7 +54,7 @@ async def test_a_standby_finishes_its_promotion_after_an_old_primary_has_rewritt
         await advance(world)
     bucket.after_write = before
     assert (await read_handover(world)).request.token
-    for name, data in run_in_release(close, copy_objects(bucket)).items():
+    for name, data in run_in_release(close, copy_objects(bucket), commit=FOURTH).items():
         bucket.overwrite(name, data)
     assert not (await read_handover(world)).request.token
     await restart_operator(world)
@@ -92,4 +93,4 @@ async def test_an_old_new_primary_stops_calling_a_reopened_cluster_closed():
     await chains.write(1, closed)
     await chains.write(2, closed.release("it has taken the archive back"))
     await chains.write(3, replace(closed, loss=LossReport(is_closed=True)).release("it has taken the archive back"))
-    assert run_in_release(describe, copy_objects(bucket)) == ["Closed", "MayBeOpen", "MayBeOpen"]
+    assert run_in_release(describe, copy_objects(bucket), commit=FOURTH) == ["Closed", "MayBeOpen", "MayBeOpen"]

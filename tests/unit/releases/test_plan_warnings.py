@@ -1,4 +1,4 @@
-"""Plans of releases up to 0.4.0 have warnings without codes, and a rollback must cope with the codes of today.
+"""Plans of releases up to 0.4.0 have warnings without codes, and the previous release must read the codes of today.
 
 ``plan_warnings.json`` has texts that the code of each release wrote, by commit and by the code that they get today.
 """
@@ -96,8 +96,8 @@ def read_and_store_again(entry, rewind_entry, status):
     from sluice.journal.ledger import LedgerEntry
     from sluice.journal.rewind_ledger import RewindEntry
     from sluice.plan.replay.planning.frozen_plan import with_plan_hash
-    from sluice.plan.replay.planning.range_and_target_warnings import describe_curtailed_range
-    from tests.unit.plan.replay.planning.test_frozen_plan import spec  # the release's own module
+    from sluice.plan.replay.planning.range_warnings import describe_curtailed_range
+    from tests.unit.plan.replay.planning.plan_inputs import spec  # the release's own module
 
     parsed = LedgerEntry.from_json("key", entry)
     return {
@@ -109,7 +109,7 @@ def read_and_store_again(entry, rewind_entry, status):
     }
 
 
-def test_release_0_4_0_acts_on_todays_plan_after_a_rollback_and_the_codes_return_with_the_next_upgrade():
+def test_the_previous_release_acts_on_todays_plan_after_a_rollback_and_keeps_its_codes():
     plan = plan_replay(spec({"from": {"offset": 3}}), [make_input(SourcePartition(5, 900, 950))], NOW).plan
     warnings = read_warnings(plan)
     assert plan.warning_codes == ["StartDeleted", "OpenTransaction"]
@@ -120,7 +120,7 @@ def test_release_0_4_0_acts_on_todays_plan_after_a_rollback_and_the_codes_return
 
     assert found["hash"] == plan.hash
     assert found["outcome"] == describe_curtailed_range(plan)
-    assert "warningCodes" not in found["entry"] + found["rewind"] + json.dumps(found["status"])
+    assert {field: found["status"][field] for field in status} == status
     assert read_warnings(LedgerEntry.from_json("key", found["entry"]).plan) == warnings
     assert RewindEntry.from_json("key", found["rewind"]).plan == rewind
     assert read_warnings(ReplayPlan.model_validate(found["status"]["plan"])) == warnings

@@ -1,10 +1,11 @@
-"""The ledger entries of Redrives, across an upgrade from release 0.4.0 and a rollback to it."""
+"""The ledger entries of Redrives, across an upgrade from release 0.4.0, and a rollback to the previous release."""
 
 from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
 
+from e2e.support.releases import FOURTH
 from sluice.api.objects import Key
 from sluice.api.replay_redrive import Destination
 from sluice.journal.ledger import LedgerEntry, LedgerState
@@ -43,7 +44,7 @@ def hashes_by_start():
             hashes[start] = ReplayHashes.of("shop", "morning", spec).as_json()
         return hashes
 
-    return run_in_release(hash_commands)
+    return run_in_release(hash_commands, commit=FOURTH)
 
 
 @pytest.mark.parametrize(("start", "is_waiting"), [("Waiting", True), ("offset:20", False)])
@@ -59,13 +60,13 @@ def test_after_a_rollback_a_dismissal_is_readable_and_a_stop_isnt_taken_for_fina
         from sluice.journal.ledger import LedgerEntry
 
         entries = [LedgerEntry.from_json("key", text) for text in texts]
-        return [(entry.state.value, entry.positions) for entry in entries]
+        return [(entry.state.value, entry.positions, entry.stopped_at) for entry in entries]
 
     stopped = LedgerEntry("key", LedgerState.STARTED, "uid", PLAN, 0, "", stopped_at=(7,), from_waiting=True)
     dismissal = replace(
         stopped, state=LedgerState.COMPLETED, stopped_at=(), plan=PLAN.model_copy(update={"destinations": []})
     )
     assert run_in_release(read_entries, [stopped.to_json(), dismissal.to_json()]) == [
-        ("started", ()),
-        ("completed", ()),
+        ("started", (), (7,)),
+        ("completed", (), ()),
     ]

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from e2e.support.releases import FOURTH
 from sluice.journal.group_snapshots import parse_valid_snapshot
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecords, RestoreStage
@@ -178,7 +179,7 @@ async def test_a_standby_keeps_its_id(world):
 
     records = StandbyRecords(await load_record_topic(world, [SAMPLES["standby_record"]]), lambda: None)
     await records.write(await records.read())
-    assert (await records.read()).id == run_in_release(read_id, SAMPLES["standby_record"][2])
+    assert (await records.read()).id == run_in_release(read_id, SAMPLES["standby_record"][2], commit=FOURTH)
 
 
 @pytest.mark.parametrize(("page", "partition", "translations"), [(0, 0, {5: 0, 7: 2, 11: 5, 15: 6}), (1, 2, {1: 1})])

@@ -9,7 +9,7 @@ from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.position.restore_stall_reason import DamagedRange, RestoreNote
 
 
-def test_a_note_is_in_a_field_that_release_0_3_knows_so_that_a_rollback_keeps_counts_and_bookmarks():
+def test_a_note_is_in_its_released_field_so_that_older_workers_keep_counts_and_bookmarks():
     note = RestoreNote(7, True, DamagedRange(5, 9, "packs/2027-01-31/ab12"))
     position = Position(5, Counts(records=3, bytes=90), bookmarks=(0, 3), note=note)
 

@@ -169,7 +169,7 @@ async def test_a_restore_that_release_0_3_began_goes_on_as_it_was_accepted(world
 
 
 @story
-async def test_the_status_in_the_record_has_only_the_fields_that_release_0_3_accepts(world):
+async def test_the_status_in_the_record_keeps_the_fields_of_format_1(world):
     await archive_kafka(world)
     await lose_everything(world)
     restore = await advance(world)

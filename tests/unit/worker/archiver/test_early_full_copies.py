@@ -173,7 +173,7 @@ def continue_in_release(objects, keys, now):
     import time
     from pathlib import Path
 
-    from tests.unit.worker.archiver.test_archive_writer import story  # the release's own module
+    from tests.unit.worker.archiver.writer_bench import story  # the release's own module
 
     ended = []
 
@@ -198,7 +198,7 @@ def continue_in_release(objects, keys, now):
 
 
 @story
-async def test_the_writer_of_0_4_0_finishes_an_early_copy_and_todays_writer_continues_after_it(bench, monkeypatch):
+async def test_the_previous_writer_finishes_an_early_copy_and_todays_writer_continues_after_it(bench, monkeypatch):
     monkeypatch.setattr(full_copy_schedule, "HISTORY_FOR_A_BYTE", 0)
     monkeypatch.setattr(full_copy_schedule, "MANY_CHUNKS", 1)
     monkeypatch.setattr(fetch_and_commit_loop, "_FETCH_BYTES", 100)
@@ -220,7 +220,7 @@ async def test_the_writer_of_0_4_0_finishes_an_early_copy_and_todays_writer_cont
     for name in theirs.keys() - ours.keys():
         bench.bucket.overwrite(name, theirs[name])
     await asyncio.sleep(now - time.time())
-    assert not (await bench.archive.refresh()).head.histories
+    assert (await bench.archive.refresh()).head.histories
     assert list_bases(bench)[-1].end == 100
 
     bench.kafka.latency = lambda: 0

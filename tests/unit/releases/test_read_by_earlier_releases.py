@@ -1,10 +1,16 @@
-"""Release 0.4.0 gets the right results from what today's code stores, after a rollback or in the other region."""
+"""Earlier releases get the right results from what today's code stores.
+
+The previous release reads all of it after a rollback. Older releases still run in other regions, and in workers that
+outlive an upgrade.
+"""
 
 import time
 from dataclasses import replace
 
+import pytest
 from pydantic import TypeAdapter
 
+from e2e.support.releases import FOURTH, PREVIOUS
 from sluice.api.standby import PromotionMode
 from sluice.engine.standby.workers import build_standby_assignment
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
@@ -12,7 +18,7 @@ from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.record import ApprovedPromotion, PartitionFill, StandbyRecord, StandbyTopic
 from sluice.worker.assignment import KafkaAccess
 from tests.support.commit_metadata import commit_of_streams
-from tests.support.released_code import restore_in_release, run_in_release
+from tests.support.released_code import OF_OTHER_REGIONS, restore_in_release, run_in_release
 from tests.unit.engine.restore.restores import advance, archive_kafka, read_records, read_unconsumed, story
 from tests.unit.engine.standby.standbys import close_primary, find_topic_id, promote, start_standby
 from tests.unit.engine.topic.retention import KEY, make_retention_world, put_topic, reconcile_later
@@ -23,19 +29,21 @@ def copy_objects(world):
     return {name: world.bucket().read(name) for name in world.bucket().objects}
 
 
+@pytest.mark.parametrize("commit", OF_OTHER_REGIONS)
 @story
-async def test_it_restores_an_archive(world):
+async def test_an_earlier_release_restores_an_archive(world, commit):
     world.kafka.commit("billing", {("orders", 0): commit_of_streams(7, 5000)})
     world.bucket().versioned = False
     await archive_kafka(world)
-    restored = restore_in_release(copy_objects(world), time.time())
+    restored = restore_in_release(copy_objects(world), time.time(), commit)
     assert restored["status"]["phase"] == "Completed"
     assert restored["records"] == {"orders": read_records(world.kafka)}
     assert restored["unread"] == {group: read_unconsumed(world.kafka, group) for group in ("billing", "mail")}
 
 
+@pytest.mark.parametrize("commit", OF_OTHER_REGIONS)
 @story
-async def test_it_reads_the_handover_of_a_switchover(world):
+async def test_an_earlier_release_reads_the_handover_of_a_switchover(world, commit):
     async def read_handover(objects):
         from sluice.archive.repository import ArchiveRepository
         from tests.simulation.bucket import MemoryBucket, make_root_key
@@ -55,59 +63,87 @@ async def test_it_reads_the_handover_of_a_switchover(world):
     await advance(world)
     orders = find_topic_id(primary, "orders")
     expected = ("Promoted", {orders: {0: 11, 1: 0}}, {orders: {0: 17, 1: 2, 2: 0}})
-    assert run_in_release(read_handover, copy_objects(world)) == expected
+    assert run_in_release(read_handover, copy_objects(world), commit=commit) == expected
 
 
-@story
-async def test_it_ignores_a_tail_and_moves_the_groups_back(world):
+async def archive_with_a_tail(world):
+    """Archive a record behind an open transaction. Return the records and the group's unread values from before."""
     world.bucket().versioned = False
     await archive_kafka(world)
-    records = read_records(world.kafka)
-    unread = read_unconsumed(world.kafka, "billing")
+    before = read_records(world.kafka), read_unconsumed(world.kafka, "billing")
     world.kafka.produce("orders", 1, b"open", transaction=world.kafka.begin("flink", timeout_ms=900_000))
     world.kafka.produce("orders", 1, b"behind")
     world.kafka.commit("billing", {("orders", 0): 15})
     await archive_kafka(world)
-    restored = restore_in_release(copy_objects(world), time.time())
+    return before
+
+
+@story
+async def test_release_0_4_0_ignores_a_tail_and_moves_the_groups_back(world):
+    records, unread = await archive_with_a_tail(world)
+    restored = restore_in_release(copy_objects(world), time.time(), FOURTH)
     assert (restored["records"], restored["unread"]["billing"]) == ({"orders": records}, unread)
     assert "before an open transaction" in " ".join(restored["status"]["warnings"])
 
 
 @story
-async def test_it_restores_a_repartition_topic_whose_purged_offsets_are_in_empty_chunks(world):
+async def test_the_previous_release_restores_a_tail(world):
+    await archive_with_a_tail(world)
+    restored = restore_in_release(copy_objects(world), time.time())
+    assert [value for _, value, _, _ in restored["records"]["orders"][1]] == [b"c 0", b"c 1", b"behind"]
+    assert restored["unread"]["billing"]["orders", 0] == read_unconsumed(world.kafka, "billing")["orders", 0]
+
+
+@pytest.mark.parametrize("commit", OF_OTHER_REGIONS)
+@story
+async def test_an_earlier_release_restores_a_repartition_topic_whose_purged_offsets_are_in_empty_chunks(world, commit):
     world.bucket().versioned = False
     world.kafka.create_topic(REPARTITION, 1, {"retention.ms": "-1"})
     for _ in range(3):
         process_and_purge(world.kafka)
         await archive_kafka(world)
-    restored = restore_in_release(copy_objects(world), time.time())
+    restored = restore_in_release(copy_objects(world), time.time(), commit)
     assert restored["status"]["phase"] == "Completed"
     assert restored["unread"]["shop"] == read_unconsumed(world.kafka, "shop")
 
 
-def test_it_continues_a_standby_whose_state_ends_at_a_restore_point():
-    def read(stored_record, assignment, note):
-        from pydantic import TypeAdapter
-
-        from sluice.plan.replay.position.restore_stall_reason import RestoreNote
-        from sluice.plan.standby.record import StandbyRecord
-        from sluice.worker.assignment import Assignment
-
-        (fill,) = TypeAdapter(StandbyRecord).validate_json(stored_record).fills.values()
-        return tuple(fill), list(Assignment.from_json(assignment).standby.commits), tuple(RestoreNote.read(note))
-
+def make_record_of_a_failover():
+    """The record of a standby whose state ends at a restore point."""
     topic = StandbyTopic("state", "a", "b", 1, {}, 0, False, (PartitionFill(0, 5, 3, 0),), ends_at_point=True)
     request = PromotionRequest("plan", PromotionMode.FAILOVER, "west", "kafka/demo", 0)
     record = StandbyRecord("main", "id", 1, "east", "west", 1, "", None, "map", {"state": topic})
-    record = replace(record, promotion=ApprovedPromotion(request, None, 8, last_commit=9))
-    stored = TypeAdapter(StandbyRecord).dump_json(record).decode()
+    return replace(record, promotion=ApprovedPromotion(request, None, 8, last_commit=9))
+
+
+@pytest.mark.parametrize("commit", [FOURTH, PREVIOUS])
+def test_a_worker_of_an_earlier_release_reads_its_assignment_and_its_note(commit):
+    def read(assignment, note):
+        from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+        from sluice.worker.assignment import Assignment
+
+        return list(Assignment.from_json(assignment).standby.commits), tuple(RestoreNote.read(note))[:7]
+
+    record = make_record_of_a_failover()
     assignment = build_standby_assignment(record, "demo", "run", KafkaAccess(()), {"state": 1000}).to_json()
     note = RestoreNote(commit=4, points_commit=9).to_text()
-    expected = ((0, 5, 3, 0), [3], (0, False, None, 4, None, "", False))
-    assert run_in_release(read, stored, assignment, note) == expected
+    assert run_in_release(read, assignment, note, commit=commit) == ([3], (0, False, None, 4, None, "", False))
 
 
-async def test_it_takes_the_rules_of_topics_in_the_ledger_for_no_replay():
+def test_the_previous_release_reads_the_record_of_a_standby():
+    def read(stored):
+        from pydantic import TypeAdapter
+
+        from sluice.plan.standby.record import StandbyRecord
+
+        record = TypeAdapter(StandbyRecord).validate_json(stored)
+        (fill,) = record.fills.values()
+        return tuple(fill), record.topics["state"].ends_at_point, record.promotion.last_commit
+
+    stored = TypeAdapter(StandbyRecord).dump_json(make_record_of_a_failover()).decode()
+    assert run_in_release(read, stored) == ((0, 5, 3, 0), True, 9)
+
+
+async def test_the_previous_release_takes_the_rules_of_topics_in_the_ledger_for_no_replay():
     async def read_ledger(records, topic_id):
         from sluice.journal.ledger import Ledger
         from tests.unit.engine.world import World
