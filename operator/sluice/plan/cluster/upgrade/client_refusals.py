@@ -27,9 +27,13 @@ Rates = Mapping[str, float]
 class _Interval(NamedTuple):
     """The time between two readings of a broker's counters."""
 
-    middle: float
+    start: float
     seconds: float
     failures: Counter[ClientFailure]
+
+    def overlaps(self, start: float, end: float) -> bool:
+        """Whether at least a quarter of this interval lies in a period."""
+        return min(end, self.start + self.seconds) - max(start, self.start) >= self.seconds / 4
 
 
 class ClientRefusal(NamedTuple):
@@ -109,18 +113,20 @@ def _list_intervals(samples: Sequence[ClientSample], broker: int) -> list[_Inter
         seconds = second.at - first.at
         if first.clients and second.clients and first.started == second.started and seconds > 0:
             failures = count_failures(first.clients, second.clients, seconds)
-            intervals.append(_Interval(first.at + seconds / 2, seconds, failures))
+            intervals.append(_Interval(first.at, seconds, failures))
     return intervals
 
 
 def _split(intervals: Sequence[_Interval]) -> list[list[_Interval]]:
-    """Divide consecutive intervals into parts of about the same duration."""
-    start = intervals[0].middle - intervals[0].seconds / 2
-    end = intervals[-1].middle + intervals[-1].seconds / 2
-    parts: dict[int, list[_Interval]] = {}
-    for interval in intervals:
-        parts.setdefault(int(PARTS * (interval.middle - start) / (end - start)), []).append(interval)
-    return list(parts.values())
+    """Divide consecutive intervals into parts of the same duration.
+
+    An interval that lies across a border belongs to both parts. Otherwise a part could be so short that it falls
+    between two attempts of a refused client.
+    """
+    length = (intervals[-1].start + intervals[-1].seconds - intervals[0].start) / PARTS
+    starts = [intervals[0].start + number * length for number in range(PARTS)]
+    parts = [[one for one in intervals if one.overlaps(start, start + length)] for start in starts]
+    return [part for part in parts if part]
 
 
 def _add_up(intervals: Sequence[_Interval]) -> tuple[float, Counter[ClientFailure]]:
