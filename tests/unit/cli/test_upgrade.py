@@ -8,7 +8,12 @@ import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import parse
-from sluice.cli.cluster_upgrade import UpgradeAct, describe_upgrade_request, explain_needless_upgrade_act
+from sluice.cli.cluster_upgrade import (
+    UpgradeAct,
+    build_request_annotations,
+    describe_upgrade_request,
+    explain_needless_upgrade_act,
+)
 
 FEATURES = [
     {"name": "metadata.version", "level": 29, "to": 33, "irreversible": True},
@@ -29,6 +34,9 @@ def cluster(phase: str | None, features: list[dict[str, Any]] | None = None, *, 
 @pytest.mark.parametrize(
     ("act", "phase", "features", "why"),
     [
+        (UpgradeAct.ACCEPT, None, None, "nothing to accept"),
+        (UpgradeAct.ACCEPT, "Complete", None, "nothing to accept"),
+        (UpgradeAct.ACCEPT, "RollingBack", None, "is being rolled back"),
         (UpgradeAct.FINALIZE, None, None, "no feature levels left"),
         (UpgradeAct.FINALIZE, "Progressing", FEATURES, "is in progress"),
         (UpgradeAct.FINALIZE, "Complete", None, "no feature levels left"),
@@ -41,6 +49,15 @@ def test_what_would_come_to_nothing_is_refused_with_the_reason(
     act: UpgradeAct, phase: str | None, features: list[dict[str, Any]] | None, why: str
 ) -> None:
     assert why in (explain_needless_upgrade_act(act, cluster(phase, features)) or "")
+
+
+@pytest.mark.parametrize(("phase", "retries"), [("Progressing", False), ("RolledBack", True)])
+def test_an_acceptance_names_its_upgrade_and_retries_one_that_was_rolled_back(phase: str, retries: bool) -> None:
+    assert explain_needless_upgrade_act(UpgradeAct.ACCEPT, cluster(phase)) is None
+    annotations = build_request_annotations(UpgradeAct.ACCEPT, cluster(phase))
+    assert annotations["sluice.dev/upgrade-accept"] == "2026-11-25T00:00:00Z"
+    assert ("sluice.dev/upgrade-retry" in annotations) == retries
+    assert ("retry" in describe_upgrade_request(UpgradeAct.ACCEPT, cluster(phase))) == retries
 
 
 def test_what_cannot_be_taken_back_is_named() -> None:

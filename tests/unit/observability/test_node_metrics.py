@@ -6,6 +6,7 @@ import pytest
 
 from sluice.observability.http_pages import FetchError
 from sluice.observability.node_metrics import parse_node_metrics
+from sluice.plan.cluster.upgrade.client_counters import ClientCounters, ClientFailure, FailureKind
 
 PAGE = """\
 # TYPE process_start_time_seconds gauge
@@ -23,6 +24,38 @@ OFFLINE = """\
 # TYPE kafka_log_logmanager_offlinelogdirectorycount gauge
 kafka_log_logmanager_offlinelogdirectorycount 1.0
 """
+CLIENTS = """\
+# TYPE kafka_network_requestmetrics_errorspersec_total counter
+kafka_network_requestmetrics_errorspersec_total{error="NONE",request="Produce"} 900.0
+kafka_network_requestmetrics_errorspersec_total{error="MEMBER_ID_REQUIRED",request="JoinGroup"} 2.0
+kafka_network_requestmetrics_errorspersec_total{error="MESSAGE_TOO_LARGE",request="Produce"} 1.0
+# TYPE kafka_server_socket_server_metrics_connection_accept_rate gauge
+kafka_server_socket_server_metrics_connection_accept_rate{listener="PASSWORD"} 0.5
+kafka_server_socket_server_metrics_connection_accept_rate{listener="TLS"} NaN
+# TYPE kafka_server_socket_server_metrics_connection_close gauge
+kafka_server_socket_server_metrics_connection_close{listener="CONTROLLER",networkProcessor="0"} 7.0
+kafka_server_socket_server_metrics_connection_close{listener="PASSWORD",networkProcessor="10"} 1.0
+kafka_server_socket_server_metrics_connection_close{listener="PASSWORD",networkProcessor="9"} 2.0
+kafka_server_socket_server_metrics_connection_close{listener="REPLICATION",networkProcessor="0"} 16.0
+# TYPE kafka_server_socket_server_metrics_connection_creation gauge
+kafka_server_socket_server_metrics_connection_creation{listener="PASSWORD",networkProcessor="9"} 5.0
+# TYPE kafka_server_socket_server_metrics_failed_authentication gauge
+kafka_server_socket_server_metrics_failed_authentication{listener="PASSWORD",networkProcessor="9"} 2.0
+"""
+
+
+def test_a_broker_counts_the_failures_of_clients_by_listener_without_those_of_nodes_and_elections() -> None:
+    failures = {
+        ClientFailure(FailureKind.ERROR, "Produce", "MESSAGE_TOO_LARGE"): 1,
+        ClientFailure(FailureKind.CLOSED, "password"): 3,
+        ClientFailure(FailureKind.LOGIN, "password"): 2,
+    }
+    found = parse_node_metrics(PAGE + OFFLINE + CLIENTS, broker=True, at=7)
+    assert found.clients == ClientCounters(failures, {"password": 5}, {"password": 0.5})
+
+
+def test_a_page_without_counters_of_connections_is_not_taken_for_a_broker_without_failures() -> None:
+    assert parse_node_metrics(PAGE + OFFLINE, broker=True, at=7).clients is None
 
 
 def test_a_node_counts_pauses_of_all_collectors_and_not_what_runs_beside_the_program() -> None:

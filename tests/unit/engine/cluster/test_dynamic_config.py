@@ -39,6 +39,13 @@ async def apply_config(world: World, config: dict[str, str], **spec: Any) -> Con
     return await apply_dynamic_config(world.context, cluster, await world.admin(), 3, list(world.kafka.brokers))
 
 
+async def test_the_result_names_the_settings_that_were_changed_just_now(world: World) -> None:
+    await apply_config(world, {"message.max.bytes": "2000000"})
+    config = {"max.connections.per.ip": "5", "num.io.threads": "12"}
+    assert (await apply_config(world, config)).changed == {"message.max.bytes", *config}
+    assert not (await apply_config(world, config)).changed
+
+
 async def test_a_shorter_default_waits_for_its_confirmation_and_nothing_else_waits_for_it(world: World) -> None:
     config = {"log.retention.hours": "24", "message.max.bytes": "2000000"}
     for _ in range(2):

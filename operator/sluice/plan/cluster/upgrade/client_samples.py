@@ -115,15 +115,12 @@ def select_latest(samples: Sequence[ClientSample], seconds: float) -> Sequence[C
 def find_steady_offsets(samples: Sequence[ClientSample]) -> set[WatchedOffset]:
     """The offsets that grew from each sample to the next."""
     readable = [sample for sample in samples if not sample.error]
+    # The sample at the end of a period can follow the previous one too closely for a group to commit in between.
+    if len(readable) > PARTS and readable[-1].at - readable[-2].at < _INTERVAL_SECONDS:
+        del readable[-2]
     steady = set()
     for offset in readable[-1].offsets if readable else ():
-        values = [sample for sample in readable if offset in sample.offsets]
-        if len(values) > 1 and all(_has_grown(offset, earlier, later) for earlier, later in pairwise(values)):
+        values = [sample.offsets[offset] for sample in readable if offset in sample.offsets]
+        if len(values) > 1 and all(earlier < later for earlier, later in pairwise(values)):
             steady.add(offset)
     return steady
-
-
-def _has_grown(offset: WatchedOffset, earlier: ClientSample, later: ClientSample) -> bool:
-    # The sample at the end of a period can follow the previous one too closely for any growth.
-    is_too_soon = later.at - earlier.at < ENOUGH_SECONDS
-    return is_too_soon or later.offsets[offset] > earlier.offsets[offset]

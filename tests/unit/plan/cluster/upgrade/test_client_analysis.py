@@ -1,4 +1,4 @@
-"""The verdict on a canary by refusals and silences. The cluster is sampled until second 1000, and broker 1 then soaks."""
+"""The verdict on a canary by refusals and silences. Broker 1 gets the change in second 1000."""
 
 from __future__ import annotations
 
@@ -196,6 +196,12 @@ def test_an_offset_that_has_paused_before_the_change_is_never_silent(clients):
     before = measure_before(clients.sample)
     clients.stop(ends("orders", 1), CHANGE)
     assert judge(clients, before=before)[0] is PASS
+
+
+def test_an_offset_is_steady_although_the_last_sample_comes_too_soon_for_it(clients):
+    clients.stop(commits("billing", "orders"), 55)
+    steady = client_samples.find_steady_offsets([clients.sample(at) for at in (0, 11, 22, 33, 44, 55, 60)])
+    assert steady == set(clients.offsets)
 
 
 def test_a_deleted_topic_is_not_silent(clients):
