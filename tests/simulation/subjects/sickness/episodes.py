@@ -125,7 +125,7 @@ class SickLeaders(Subject):
             if end == "request":
                 self.request_restart(node)
             elif end == "spec":
-                self._cluster.config["log.retention.hours"] = str(700 - self._count_change())
+                self._cluster.config["log.retention.hours"] = str(720 + self._count_change())
                 self._cluster.apply()
             else:
                 partition = next(one for one in self._kafka.topics[TOPIC].partitions if node in one.replicas)

@@ -35,3 +35,19 @@ def test_removed_brokers_are_forgotten() -> None:
         memory.record(DEMO, broker, "produce", 0.01)
     memory.keep_brokers(DEMO, [200, 201])
     assert memory.results_since(DEMO, BEGIN).keys() == {200}
+
+
+def test_the_first_failed_write_of_a_series_is_announced_and_remembered() -> None:
+    now = BEGIN
+    memory = ProbeMemory(lambda: now)
+    announced: list[Key] = []
+    memory.on_failing_writes = announced.append
+    memory.record(DEMO, 1, "commit", None)
+    assert (announced, memory.writes_fail_since(DEMO)) == ([], None)
+    memory.record(DEMO, 1, "produce", None)
+    now += timedelta(seconds=5)
+    memory.record(DEMO, 1, "produce", None)
+    memory.record(DEMO, 2, "produce", 0.01)
+    assert (announced, memory.writes_fail_since(DEMO)) == ([DEMO], BEGIN)
+    memory.record(DEMO, 1, "produce", 0.01)
+    assert memory.writes_fail_since(DEMO) is None

@@ -1,0 +1,119 @@
+"""A sick leader is told from sick followers, an overload, idle partitions and followers that catch up."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from sluice.plan.cluster.failover.sick_leaders import OffsetSample, Suspect, find_suspects, is_sick
+from sluice.plan.cluster.restart_gate import KafkaState, PartitionState
+from sluice.plan.kafka_types import PartitionDescription, QuorumDescription, TopicDescription, TopicPartition
+
+Layout = Mapping[str, tuple[str, str]]
+"""The replicas and the in-sync replicas of topics with one partition, as digits. The first replica leads."""
+OTHERS: Layout = {"b": ("231", "231"), "c": ("312", "312")}
+A, B = TopicPartition("a", 0), TopicPartition("b", 0)
+START = datetime(2026, 3, 2, tzinfo=UTC)
+
+
+def suspects(layout: Layout, serving: str = "123", starting: Collection[int] = (), adding: str = "") -> list[Suspect]:
+    topics = []
+    partitions = []
+    for name, (replicas, isr) in layout.items():
+        described = PartitionDescription(0, int(replicas[0]), 1, tuple(map(int, replicas)), tuple(map(int, isr)))
+        topics.append(TopicDescription(name=name, id=name, internal=False, partitions=(described,)))
+        every, added = frozenset(described.replicas), frozenset(map(int, adding if name == "a" else ""))
+        partitions.append(PartitionState(TopicPartition(name, 0), every, frozenset(described.isr), 2, every, added))
+    kafka = KafkaState(frozenset(map(int, serving)), QuorumDescription(1, 1, 1, (), ()), partitions)
+    return find_suspects(topics, kafka, starting)
+
+
+def test_a_leader_that_is_alone_beside_working_followers_is_suspected() -> None:
+    assert suspects({"a": ("123", "1"), **OTHERS}) == [Suspect(1, [A], {2: [TopicPartition("c", 0)], 3: [B]})]
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [
+        pytest.param({"a": ("1", "1"), **OTHERS}, id="one replica, below its minimum"),
+        pytest.param({"a": ("123", "12"), **OTHERS}, id="one follower is in sync"),
+        pytest.param({"a": ("13", "1"), "b": ("231", "21"), "c": ("312", "312")}, id="a sick follower"),
+        pytest.param({"a": ("123", "1"), "b": ("231", "2"), "c": ("312", "3")}, id="overload"),
+        pytest.param({"a": ("123", "1"), "b": ("231", "21"), "c": ("312", "312")}, id="uneven overload"),
+        pytest.param({"a": ("123", "1"), "d": ("231", "21"), **OTHERS}, id="in sync only where it is idle"),
+        pytest.param({"a": ("12", "1"), "b": ("21", "21")}, id="no other leader"),
+    ],
+)
+def test_other_faults_make_no_suspect(layout: Layout) -> None:
+    assert not suspects(layout)
+
+
+def test_followers_that_are_fenced_starting_or_being_added_do_not_count() -> None:
+    layout = {"a": ("13", "1"), **OTHERS}
+    assert suspects(layout)
+    assert not suspects(layout, serving="12")
+    assert not suspects(layout, starting={3})
+    assert not suspects(layout, adding="3")
+
+
+def test_a_fenced_leader_is_not_sick() -> None:
+    assert not suspects({"a": ("123", "1"), **OTHERS}, serving="23")
+
+
+def test_a_fenced_follower_does_not_hide_a_sick_leader() -> None:
+    layout = {"a": ("123", "1"), "b": ("431", "431")}
+    assert suspects(layout, serving="134") == [Suspect(1, [A], {3: [B]})]
+
+
+def test_two_leaders_can_be_sick_in_a_large_cluster() -> None:
+    layout = {"a": ("15", "1"), "b": ("25", "2"), "c": ("35", "35"), "d": ("45", "45")}
+    assert [one.broker for one in suspects(layout, serving="12345")] == [1, 2]
+
+
+def test_the_probe_is_the_first_of_a_bounded_number_of_witnesses() -> None:
+    layout = {"a": ("13", "1"), "sluice-probe": ("23", "23")} | {f"b{n}": ("23", "23") for n in range(99)}
+    witnesses = suspects(layout)[0].witnesses[3]
+    assert (witnesses[0].topic, len(witnesses)) == ("sluice-probe", 50)
+
+
+SUSPECT = Suspect(1, [A], {2: [B]})
+
+
+def sample(second: int, leader: int | None, follower: int | None, witness: int) -> OffsetSample:
+    ends = {1: {} if leader is None else {A: leader}, 2: {} if follower is None else {A: follower}}
+    return OffsetSample(START + timedelta(seconds=second), {**ends, 3: ends[2]}, {2: {B: witness}})
+
+
+@pytest.mark.parametrize(
+    ("latest", "expected"),
+    [
+        pytest.param(sample(6, 110, 50, 8), True, id="the follower copies only from the other leader"),
+        pytest.param(sample(6, None, 50, 8), True, id="the leader doesn't answer"),
+        pytest.param(sample(6, 110, None, 8), False, id="the follower doesn't answer"),
+        pytest.param(sample(3, 110, 50, 8), False, id="too soon"),
+        pytest.param(sample(40, 110, 50, 7), False, id="the witness is idle"),
+        pytest.param(sample(40, 110, 70, 8), False, id="the lag falls"),
+        pytest.param(sample(40, None, 70, 8), False, id="the lag may fall"),
+        pytest.param(sample(6, 150, 70, 8), False, id="a burst"),
+        pytest.param(sample(30, 150, 70, 8), True, id="the lag keeps growing"),
+    ],
+)
+def test_samples_decide_whether_a_suspect_is_sick(latest: OffsetSample, expected: bool) -> None:
+    assert is_sick(SUSPECT, [sample(0, 100, 50, 7), latest], was_sick=False, has_probe=True) is expected
+
+
+def test_a_leader_remains_sick_until_a_follower_catches_up() -> None:
+    first = sample(0, 100, 50, 7)
+    assert is_sick(SUSPECT, [first], was_sick=True, has_probe=True)
+    assert not is_sick(SUSPECT, [first, sample(3, 100, 60, 7)], was_sick=True, has_probe=True)
+
+
+def test_without_the_probe_two_followers_need_no_witness() -> None:
+    idle = [sample(0, 100, 50, 7), sample(6, 100, 50, 7)]
+    both = replace(SUSPECT, witnesses={2: [B], 3: [B]})
+    assert is_sick(both, idle, was_sick=False, has_probe=False)
+    assert not is_sick(both, idle, was_sick=False, has_probe=True)
+    assert not is_sick(SUSPECT, idle, was_sick=False, has_probe=False)
