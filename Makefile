@@ -51,7 +51,7 @@ suites: ## Print the names of all suites and parts as JSON, which the hosted wor
 # The nightly workflow runs the next five targets.
 new-seeds: venv ## Run the simulation with new random seeds (to choose them: SEED=1 HISTORIES=10)
 	$(PYTHON) -m tests.simulation --seed $(SEED) --histories $(HISTORIES)
-	$(PYTHON) -m tests.simulation --seed $(SEED) --histories $$(( ($(HISTORIES) + 4) / 5 )) --theme production small
+	$(PYTHON) -m tests.simulation --seed $(SEED) --histories $$(( ($(HISTORIES) + 4) / 5 )) --theme production sickness small
 
 verify-coverage: venv ## Check that each simulated history in drawn.tsv still covers its spec field
 	$(PYTHON) -m tests.simulation.coverage --verify

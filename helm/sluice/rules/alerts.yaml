@@ -248,7 +248,7 @@ groups:
       - alert: SluiceObjectNotReady
         expr: |
           max by (kind, namespace, name) (
-            sluice_object_ready{kind!="ReplayJob", reason!~"Rolling|RollBlocked|Upgrad.*|SickLeader"} == 0
+            sluice_object_ready{kind!="ReplayJob", reason!~"Rolling|RollBlocked|Upgrad.*|ClientsFailing|SickLeader"} == 0
             unless sluice_object_ready{kind!="Erasure", reason="Standby"}
             unless (
               sluice_object_ready{kind="MessagingCluster", reason="Restoring"}
@@ -297,10 +297,22 @@ groups:
             writes with acks=all. Restart that broker with `kubectl sluice node restart`. The alert also fires while
             Sluice keeps such a broker stopped. The message of the cluster's Ready condition names the broker.
           runbook_url: docs/runbooks/SluiceSickLeader.md
+      - alert: SluiceCanaryClientsFailing
+        expr: max by (kind, namespace, name) (sluice_object_ready{kind="MessagingCluster", reason="ClientsFailing"} == 0)
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: clients fail on the upgraded brokers"
+          description: >-
+            Sluice has paused an upgrade, because the upgraded brokers refuse clients, or offsets have stopped growing
+            only on them. Restore the previous spec, or accept a deliberate break with `kubectl sluice upgrade accept`.
+            The message of the cluster's Ready condition has the evidence.
+          runbook_url: docs/runbooks/SluiceCanaryClientsFailing.md
       - alert: SluiceRollStuck
         expr: |
           max by (kind, namespace, name) (
-            sluice_object_ready{kind="MessagingCluster", reason=~"Rolling|RollBlocked|Upgrad.*"} == 0
+            sluice_object_ready{kind="MessagingCluster", reason=~"Rolling|RollBlocked|Upgrad.*|ClientsFailing"} == 0
             unless on (namespace, name)
             label_replace(
               time() - sluice_roll_progress_timestamp_seconds < 300

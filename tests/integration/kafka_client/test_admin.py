@@ -61,6 +61,18 @@ async def test_cluster_and_quorum_are_described(admin: KafkaAdmin, kafka: KafkaC
     assert quorum.lag(quorum.voters[0]) == 0
 
 
+async def test_the_candidates_of_many_partitions_are_read_page_by_page(
+    admin: KafkaAdmin, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sizes = {"paged-a": 3, "paged-b": 1, "paged-c": 4}
+    for name, partitions in sizes.items():
+        await made_topic(admin, name, partitions)
+    monkeypatch.setattr("sluice.kafka.admin.topics._PARTITIONS_A_STEP", 2)
+    found = await admin.describe_all_candidates(["paged-c", "paged-absent", "paged-a", "paged-b"])
+    assert sorted(found) == [TopicPartition(name, index) for name, size in sizes.items() for index in range(size)]
+    assert {(one.leader, one.isr, one.eligible) for one in found.values()} == {(0, (0,), ())}
+
+
 async def test_dynamic_broker_settings_are_changed_and_read(admin: KafkaAdmin) -> None:
     await admin.alter_broker_configs({"log.retention.bytes": str(2**60)}, validate_only=True)
     with pytest.raises(KafkaRefusedError):

@@ -44,5 +44,5 @@ def test_a_field_that_is_set_counts_only_if_a_check_notices_that_it_is_misread(m
 
 
 def test_seeds_take_every_theme_in_turn_and_each_with_all_its_variants():
-    assert set(TURNS) == THEMES.keys() - {"production", "small"}
+    assert set(TURNS) == THEMES.keys() - {"production", "sickness", "small"}
     assert all(len(TURNS) % factor for factor in (2, 3, 5, 7))

@@ -58,6 +58,18 @@ def test_a_stopped_broker_that_somebody_else_starts_is_not_stopped_again():
         assert not any(stop.get("keptStopped") for stop in simulation.get_status(CLUSTER)["sickLeaderStops"])
 
 
+def test_other_brokers_take_over_the_replicas_of_a_broker_that_is_kept_stopped():
+    with story("sickness", WITH_FOUR_BROKERS) as simulation, simulation.sick.episode("Restart"):
+        node = simulation.sick.keep_stopped(1)
+        simulation.producers.stop()
+        simulation.cluster.pass_time(3600, jumps=(1800,))
+        simulation.producers.start()
+        orders = simulation.kafka.topics["orders"].partitions
+        assert simulation.cluster.run_for(300, lambda: all(node not in one.replicas for one in orders))
+        assert node not in simulation.cluster.nodes.processes
+        simulation.sick.request_restart(node)
+
+
 def test_a_symptom_that_moves_only_alerts():
     with story("sickness", WITHOUT_PROBE) as simulation:
         simulation.sick.move_symptom(broker=0)

@@ -30,6 +30,7 @@ RUNBOOKS: Final = {
     "SluiceArchiveBucketUnsuitable": (Reason.BUCKET_CHECK_FAILED,),
     "SluiceArchiveUnreadable": (Reason.READ_CHECK_FAILED,),
     "SluiceBrokerDown": (Reason.WAITING_FOR_NODES, Reason.MACHINE_LOST, Reason.DISK_FAILED),
+    "SluiceCanaryClientsFailing": (Reason.CLIENTS_FAILING,),
     "SluiceConsumerGroupBehind": (Reason.LAGGING,),
     "SluiceConsumerGroupBudgetBurns": (Reason.BUDGET_BURNING, Reason.BUDGET_SPENT),
     "SluiceConsumerGroupLostRecords": (Reason.POSITION_OUT_OF_RANGE, Reason.OFFSETS_LOST, Reason.DEAD_LETTERS_DELETED),

@@ -158,6 +158,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.UPGRADE_PAUSED: Advice(
         Severity.ERROR, "the upgrade, because the health of the first upgraded nodes can't be assessed"
     ),
+    Reason.CLIENTS_FAILING: Advice(Severity.ERROR, "the upgrade, and clients of the upgraded brokers"),
     Reason.UPGRADE_ROLLING_BACK: Advice(Severity.ERROR, "the upgrade, because it failed and is being rolled back"),
     Reason.UPGRADE_ROLLED_BACK: Advice(
         Severity.ERROR,

@@ -1302,7 +1302,7 @@ spec:
           Sluice has a bug.
         runbook_url: https://docs.example/runbooks/SluiceReconcileFailing.md
     - alert: SluiceObjectNotReady
-      expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind!=\"ReplayJob\", reason!~\"Rolling|RollBlocked|Upgrad.*\"\
+      expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind!=\"ReplayJob\", reason!~\"Rolling|RollBlocked|Upgrad.*|ClientsFailing|SickLeader\"\
         } == 0\n  unless sluice_object_ready{kind!=\"Erasure\", reason=\"Standby\"}\n  unless (\n    sluice_object_ready{kind=\"\
         MessagingCluster\", reason=\"Restoring\"}\n    and on (namespace, name) label_replace(sluice_standby_filling == 1,\
         \ \"name\", \"$1\", \"cluster\", \"(.*)\")\n  )\n)\nor\ntime() - max by (kind, namespace, name) (sluice_last_successful_reconcile_timestamp_seconds)\
@@ -1327,8 +1327,30 @@ spec:
         description: The alerts that depend on this check can't fire. The message of the object's {{ $labels.type }} condition
           explains the cause.
         runbook_url: https://docs.example/runbooks/SluiceCheckUnknown.md
+    - alert: SluiceSickLeader
+      expr: max by (kind, namespace, name) (sluice_object_ready{kind="MessagingCluster", reason="SickLeader"} == 0)
+      for: 1m
+      labels:
+        severity: critical
+      annotations:
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a leader doesn''t serve its followers'
+        description: A broker sends heartbeats, but is the only in-sync replica of partitions that it leads, so they refuse
+          writes with acks=all. Restart that broker with `kubectl sluice node restart`. The alert also fires while Sluice
+          keeps such a broker stopped. The message of the cluster's Ready condition names the broker.
+        runbook_url: https://docs.example/runbooks/SluiceSickLeader.md
+    - alert: SluiceCanaryClientsFailing
+      expr: max by (kind, namespace, name) (sluice_object_ready{kind="MessagingCluster", reason="ClientsFailing"} == 0)
+      for: 30s
+      labels:
+        severity: critical
+      annotations:
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: clients fail on the upgraded brokers'
+        description: Sluice has paused an upgrade, because the upgraded brokers refuse clients, or offsets have stopped growing
+          only on them. Restore the previous spec, or accept a deliberate break with `kubectl sluice upgrade accept`. The
+          message of the cluster's Ready condition has the evidence.
+        runbook_url: https://docs.example/runbooks/SluiceCanaryClientsFailing.md
     - alert: SluiceRollStuck
-      expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind=\"MessagingCluster\", reason=~\"Rolling|RollBlocked|Upgrad.*\"\
+      expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind=\"MessagingCluster\", reason=~\"Rolling|RollBlocked|Upgrad.*|ClientsFailing\"\
         } == 0\n  unless on (namespace, name)\n  label_replace(\n    time() - sluice_roll_progress_timestamp_seconds < 300\n\
         \    or\n    sum by (namespace, cluster) (sluice_replication_lag_records)\n      < 0.99 * sum by (namespace, cluster)\
         \ (min_over_time(sluice_replication_lag_records[15m] offset 15m)),\n    \"name\", \"$1\", \"cluster\", \"(.*)\"\n\

@@ -349,6 +349,26 @@ tests:
             value: 1
       - expr: count by (alertname) (ALERTS{alertname=~"SluiceObjectNotReady|SluiceRollStuck", alertstate="firing"})
         eval_time: 80m
+  - name: 'clients that fail on a canary are told at once, and the pause counts as a roll without progress'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="kafka",reason="Upgrading"}'
+        values: '0x5 stale'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="kafka",reason="ClientsFailing"}'
+        values: '_x6 0x80'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceCanaryClientsFailing", alertstate="firing"})
+        eval_time: 5m
+      - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceCanaryClientsFailing", alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", name="kafka"}'
+            value: 1
+      - expr: count by (alertname) (ALERTS{alertname=~"SluiceObjectNotReady|SluiceRollStuck", alertstate="firing"})
+        eval_time: 62m
+        exp_samples:
+          - labels: '{alertname="SluiceRollStuck"}'
+            value: 1
   - name: 'replicas that are moved, slowly in one cluster and not at all in the other'
     interval: 1m
     input_series:
