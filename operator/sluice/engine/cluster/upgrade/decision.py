@@ -74,7 +74,9 @@ async def decide_upgrade_step(
         cold = find_cold_brokers(view.members, probing.warmed_at(cluster.key), now)
         if cold:
             probing.warm_up(cluster.key, cold)
-    may_begin = view.stale and not node_revisions.is_upgrading(view.upgrade)
+    is_before_canary = not node_revisions.is_upgrading(view.upgrade) or all(
+        member.proven for member in view.members if member.node.broker
+    )
     if returning := _find_returning_node(cluster, view):
         watches.reset(cluster.key)  # the upgraded nodes have extra work until that node has caught up
 
@@ -88,7 +90,7 @@ async def decide_upgrade_step(
         retry=cluster.annotations.get(RETRY_ANNOTATION) or None,
         permission=restart_permission(cluster, now),
         vetoes=list_restart_vetoes(observed, kafka, cold),
-        measured_before=read_probe(now - _BASELINE) if read_probe and may_begin else {},
+        measured_before=read_probe(now - _BASELINE) if read_probe and view.stale and is_before_canary else {},
         leftover=[_observe_pod(objects, node) for node in view.leftover],
         returning=returning,
         gaining=kafka.gaining,

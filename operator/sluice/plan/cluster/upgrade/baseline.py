@@ -45,6 +45,17 @@ def measure_latencies(measured: Mapping[int, ProbeResults]) -> UpgradeBaseline |
     return UpgradeBaseline(latency_millis=overall, nodes=nodes) if overall else None
 
 
+def add_latencies(baseline: UpgradeBaseline | None, measured: Mapping[int, ProbeResults]) -> UpgradeBaseline | None:
+    """Add the latencies that a baseline doesn't have, because the operator had only just started at its upgrade."""
+    fresh = measure_latencies(measured)
+    if baseline is None or fresh is None:
+        return baseline or fresh
+    known = recall_own_latencies(baseline)
+    own = {node.id: {"latency_millis": {**node.latency_millis, **known.get(node.id, {})}} for node in fresh.nodes}
+    changes = {"latency_millis": fresh.latency_millis | baseline.latency_millis, "nodes": _update_nodes(baseline, own)}
+    return baseline.model_copy(update=changes)
+
+
 def _median_millis(measured: Iterable[ProbeResults]) -> dict[str, int]:
     seconds: dict[str, list[float]] = {}
     for results in measured:
@@ -83,20 +94,20 @@ def add_samples(
 ) -> UpgradeBaseline:
     """Add the load and the clients of each node that isn't upgraded yet to a copy of the baseline."""
     stored = baseline or UpgradeBaseline()
-    has_clients = client_seconds > 0 and not samples[-1].error
-    steady = find_steady_offsets(samples) if has_clients else set()
+    has_offsets = client_seconds > 0 and not samples[-1].error
+    steady = find_steady_offsets(samples) if has_offsets else set()
     is_brief = count_sampled_seconds(samples) < client_seconds
     changes: dict[int, dict[str, object]] = {}
     for node in (member.node for member in members if member.proven):
         changes[node.id] = _format_load(_measure_own_load(samples, node.id))
-        if has_clients and node.broker:
+        if client_seconds and node.broker:
             changes[node.id]["failures_per_hour"] = _measure_own_failures(samples, node.id, is_brief=is_brief)
             changes[node.id]["canary_rank"] = _rank_as_canary(samples[-1], steady, node.id)
     return stored.model_copy(
         update={
             "sampled_at": format_time(now),
             "nodes": _update_nodes(stored, changes),
-            "steady_offsets": _format_offsets(steady) if has_clients else None,
+            "steady_offsets": _format_offsets(steady) if has_offsets else None,
         }
     )
 
@@ -209,6 +220,11 @@ def recall_own_loads(baseline: UpgradeBaseline | None) -> dict[int, NodeLoad]:
 def recall_own_latencies(baseline: UpgradeBaseline | None) -> dict[int, Mapping[str, int]]:
     """The probe's latencies through each broker before the upgrade, in milliseconds, by broker id and operation."""
     return {node.id: node.latency_millis for node in (baseline.nodes if baseline else ())}
+
+
+def has_client_baseline(baseline: UpgradeBaseline) -> bool:
+    """Whether the clients' offsets or any broker's counters were sampled before the first broker restarted."""
+    return baseline.steady_offsets is not None or any(node.failures_per_hour is not None for node in baseline.nodes)
 
 
 def recall_failure_rates(baseline: UpgradeBaseline) -> dict[int, Rates]:

@@ -11,6 +11,9 @@ Failed logins alone, or silence on an upgraded broker alone            UNSETTLED
 Any other refusal alone                                                UNKNOWN: pause until it ends or is accepted
 The silence of a whole topic or group alone, or nothing                PASSED
 =====================================================================  =============================================
+
+A pause continues while the upgraded brokers' offsets remain silent. A refused producer soon fills its buffer or exits,
+and its whole topic then falls silent without a refusal. That is a worse outage, and not the end of a batch job.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ from sluice.api.upgrade import UpgradeBaseline
 from sluice.plan.cluster.upgrade.baseline import recall_failure_rates, recall_steady_offsets
 from sluice.plan.cluster.upgrade.client_counters import FailureKind
 from sluice.plan.cluster.upgrade.client_refusals import ClientRefusal, find_refusals, measure_failure_rates
-from sluice.plan.cluster.upgrade.client_samples import ClientSample
+from sluice.plan.cluster.upgrade.client_samples import ClientSample, WatchedOffset
 from sluice.plan.cluster.upgrade.client_silences import ClientSilence, describe_silences, find_silences, has_grown
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict
 from sluice.plan.text import format_count, join_some, name_items
@@ -34,22 +37,36 @@ _MOST_REFUSALS: Final = 4
 
 
 def assess_clients(
-    samples: Sequence[ClientSample], baseline: UpgradeBaseline, upgraded: Collection[int], unchanged: Collection[int]
+    samples: Sequence[ClientSample],
+    baseline: UpgradeBaseline,
+    upgraded: Collection[int],
+    unchanged: Collection[int],
+    *,
+    is_paused: bool = False,
 ) -> AnalysisVerdict:
-    """The verdict on the ``upgraded`` brokers in the samples. A passed verdict says how well clients tested them."""
+    """The verdict on the ``upgraded`` brokers in the samples. A passed verdict says how well clients tested them.
+
+    ``is_paused`` is whether clients have already been found to fail in this soak.
+    """
     earlier = recall_failure_rates(baseline)
     comparable = [broker for broker in sorted(upgraded) if broker in earlier]
     refusals = [refusal for broker in comparable for refusal in find_refusals(samples, broker, unchanged, earlier)]
     silences = find_silences(samples, recall_steady_offsets(baseline), upgraded)
     local = [silence for silence in silences if silence.local]
-    if not refusals and not local:
-        unread = [broker for broker in sorted(upgraded) if measure_failure_rates(samples, broker) is None]
-        unread = sorted({*unread, *(broker for broker in upgraded if broker not in earlier)})
+    remaining = [
+        silence
+        for silence in silences
+        if is_paused and any(_is_served_by(samples[-1], offset, upgraded) for offset in silence.offsets)
+    ]
+    if not (refusals or local or remaining):
+        unread = [one for one in upgraded if one not in earlier or measure_failure_rates(samples, one) is None]
         return AnalysisVerdict(AnalysisResult.PASSED, _describe_pass(samples, baseline, upgraded, silences, unread))
 
     why = [refusal.describe() for refusal in refusals[:_MOST_REFUSALS]]
-    if not refusals:
+    if not refusals and local:
         why = [f"{one}, although the partitions on unchanged brokers continue" for one in describe_silences(local)]
+    elif not refusals:
+        why = [f"{one}, after clients failed on {_name_brokers(upgraded)}" for one in describe_silences(remaining)]
     elif silences:
         why += describe_silences(silences)
     elif served := _describe_served(samples, baseline, upgraded):
@@ -87,11 +104,13 @@ def _describe_pass(
 ) -> list[str]:
     """Messages on the clients that have tested the upgraded brokers, and on the limits of that test."""
     brokers = _name_brokers(upgraded)
-    if served := _describe_served(samples, baseline, upgraded):
+    if baseline.steady_offsets is None:
+        messages = [f"only the counters of {brokers} were checked, because Sluice couldn't read the clients' offsets"]
+    elif served := _describe_served(samples, baseline, upgraded):
         messages = [f"clients kept using {served} on {brokers}"]
     else:
         messages = [f"no client with steady traffic tested {brokers}"]
-    messages += [f"{one}, but no broker refused clients" for one in describe_silences(silences)]
+    messages += [f"{one}, but Sluice saw no lasting refusal" for one in describe_silences(silences)]
     if unread:
         counters = f"the counters of {format_count(len(unread), 'broker')} on port 9404"
         messages.append(f"only offsets were checked, because Sluice couldn't read {counters}")
@@ -100,15 +119,17 @@ def _describe_pass(
 
 def _describe_served(samples: Sequence[ClientSample], baseline: UpgradeBaseline, upgraded: Collection[int]) -> str:
     """The steady topics and groups whose offsets grew on the upgraded brokers, in words; empty if there are none."""
-    latest = samples[-1]
     subjects = {
         offset.subject
         for offset in recall_steady_offsets(baseline)
-        if latest.leaders.get(offset.place) in upgraded or latest.coordinators.get(offset.group) in upgraded
-        if has_grown(samples, offset)
+        if _is_served_by(samples[-1], offset, upgraded) and has_grown(samples, offset)
     }
     by_noun = {noun: sorted(name for kind, name in subjects if kind == noun) for noun in ("topic", "group")}
     return " and ".join(name_items(noun, names) for noun, names in by_noun.items() if names)
+
+
+def _is_served_by(sample: ClientSample, offset: WatchedOffset, brokers: Collection[int]) -> bool:
+    return sample.leaders.get(offset.place) in brokers or sample.coordinators.get(offset.group) in brokers
 
 
 def _name_brokers(brokers: Collection[int]) -> str:

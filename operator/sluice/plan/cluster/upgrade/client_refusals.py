@@ -100,9 +100,9 @@ def _expect_rate(key: str, broker: int, earlier: Mapping[int, Rates], present: M
     A client that has always failed follows its leader or coordinator. So the failures that have disappeared from the
     unchanged brokers may have moved to this one.
     """
-    moved = sum(max(0.0, earlier.get(other, {}).get(key, 0.0) - now.get(key, 0.0)) for other, now in present.items())
+    moved = sum(earlier.get(other, {}).get(key, 0.0) - now.get(key, 0.0) for other, now in present.items())
     on_others = median(now.get(key, 0.0) for now in present.values()) if present else 0.0
-    return max(earlier.get(broker, {}).get(key, 0.0) + moved, on_others)
+    return max(earlier.get(broker, {}).get(key, 0.0) + max(0.0, moved), on_others)
 
 
 def _list_intervals(samples: Sequence[ClientSample], broker: int) -> list[_Interval]:

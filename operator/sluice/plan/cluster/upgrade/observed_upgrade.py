@@ -22,7 +22,7 @@ class ObservedUpgrade:
         accept: the value of the annotation that accepts the failures of clients.
         permission: whether nodes may restart for a new Sluice release alone.
         vetoes: reasons to delay restarts briefly, by node id.
-        measured_before: the probe's recent results, if an upgrade is about to begin.
+        measured_before: the probe's recent results, if no broker has been upgraded yet.
         leftover: nodes that run but get no updates, such as those of a removed pool.
         returning: the name of a node that is ready after a requested restart, but may still be catching up.
         gaining: ids of the brokers whose lag is falling.

@@ -4,10 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
+from functools import partial
 from typing import NamedTuple
 
 from sluice.api.upgrade import Upgrade, UpgradeStatus
-from sluice.plan.cluster.upgrade.baseline import recall_loads, recall_own_latencies, recall_own_loads
+from sluice.plan.cluster.upgrade.baseline import (
+    has_client_baseline,
+    recall_loads,
+    recall_own_latencies,
+    recall_own_loads,
+)
 from sluice.plan.cluster.upgrade.client_analysis import assess_clients, describe_recent_settings
 from sluice.plan.cluster.upgrade.client_samples import (
     ENOUGH_SAMPLED_SECONDS,
@@ -116,7 +122,7 @@ def explain_unchecked_clients(record: UpgradeStatus, members: Sequence[UpgradeNo
         return "clients weren't checked, because their failures are accepted for this upgrade"
     if not others:
         return "clients weren't checked, because there is no unchanged broker to compare with"
-    if record.baseline is None or record.baseline.steady_offsets is None:
+    if record.baseline is None or not has_client_baseline(record.baseline):
         return (
             "clients weren't checked, because Sluice couldn't sample them in a healthy cluster before the first broker "
             "restarted"
@@ -131,13 +137,9 @@ def check_clients(
     unchecked = explain_unchecked_clients(record, state.members, policy)
     if unchecked is not None or record.baseline is None:
         return ClientCheck(AnalysisVerdict(AnalysisResult.PASSED, [unchecked] if unchecked else []))
-    samples = select_latest(state.samples, min(seconds, LONGEST_JUDGED_SECONDS))
+    fewest = state.samples[-PARTS - 1 :]
+    samples = max(select_latest(state.samples, min(seconds, LONGEST_JUDGED_SECONDS)), fewest, key=len)
     enough = min(seconds, ENOUGH_SAMPLED_SECONDS)
-    if samples and samples[-1].error:
-        return _keep_observing(
-            f"the clients' offsets can't be read: {samples[-1].error} (to upgrade without them, set "
-            "upgrade.analysis.clients.enabled: false)"
-        )
     if count_sampled_seconds(samples) < enough:
         return _keep_observing("Sluice hasn't sampled the clients for long enough yet")
 
@@ -146,15 +148,21 @@ def check_clients(
     undisturbed = [sample for sample in samples if sample.at >= since - 1]
     is_undisturbed = len(undisturbed) > PARTS and count_sampled_seconds(undisturbed) >= enough
     brokers, others = find_compared_brokers(state.members)
-    verdict = assess_clients(undisturbed if is_undisturbed else samples, record.baseline, brokers, others)
-    if verdict.result is AnalysisResult.PASSED:
-        latest = assess_clients(samples[-PARTS - 1 :], record.baseline, brokers, others)
-        if latest.result is AnalysisResult.PASSED:
-            return ClientCheck(verdict)
-        return _keep_observing(f"{'; '.join(latest.why)}. Sluice is observing whether that lasts")
-    if not is_undisturbed:
-        return _keep_observing(f"{'; '.join(verdict.why)}. Sluice is observing whether that lasts")
-    return ClientCheck(AnalysisVerdict(verdict.result, [*verdict.why, *describe_recent_settings(state.settings, now)]))
+    assess = partial(assess_clients, baseline=record.baseline, upgraded=brokers, unchanged=others)
+    verdict = assess(undisturbed if is_undisturbed else samples, is_paused=record.clients_failing_since is not None)
+    if verdict.result is not AnalysisResult.PASSED and is_undisturbed:
+        why = [*verdict.why, *describe_recent_settings(state.settings, now)]
+        return ClientCheck(AnalysisVerdict(verdict.result, why))
+    if samples[-1].error:
+        return _keep_observing(
+            f"the clients' offsets can't be read: {samples[-1].error} (to upgrade without them, set "
+            "upgrade.analysis.clients.enabled: false)"
+        )
+    # Failures that have only just begun may turn out to last.
+    suspected = assess(fewest) if verdict.result is AnalysisResult.PASSED else verdict
+    if suspected.result is AnalysisResult.PASSED:
+        return ClientCheck(verdict)
+    return _keep_observing(f"{'; '.join(suspected.why)}. Sluice is observing whether that lasts")
 
 
 def list_client_disturbances(state: ObservedUpgrade) -> list[str]:

@@ -320,7 +320,8 @@ def _sample_baseline(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgr
     if not baseline.has_enough_samples(state.samples, client_seconds):
         why = "Sluice is measuring the nodes and their clients for up to a minute, before it restarts the canary"
         return SampleBaseline(why, client_seconds=client_seconds)
-    sampled = baseline.add_samples(record.baseline, state.samples, state.members, client_seconds, now)
+    with_latencies = baseline.add_latencies(record.baseline, state.measured_before)
+    sampled = baseline.add_samples(with_latencies, state.samples, state.members, client_seconds, now)
     return RecordUpgrade(record.model_copy(update={"baseline": sampled}), "")
 
 

@@ -125,6 +125,13 @@ def test_a_failing_client_that_moves_to_the_canary_is_no_refusal(clients):
     assert judge(clients)[0] is PASS
 
 
+def test_failures_that_move_between_unchanged_brokers_do_not_hide_a_refusal(clients):
+    clients.fail(0, TOO_LARGE, 0, CHANGE, every=2)
+    clients.fail(2, TOO_LARGE, CHANGE, every=2)
+    clients.fail(1, TOO_LARGE, CHANGE)
+    assert judge(clients)[0] is ROLL_BACK
+
+
 def test_rare_failures_are_known_although_an_idle_cluster_is_sampled_briefly(clients):
     clients.stop(ends("orders"), 0)
     clients.fail(1, LOGINS, 0, every=15)
@@ -172,7 +179,7 @@ def test_silence_that_is_not_confined_to_the_canary_passes_and_is_mentioned(clie
     clients.stop(silent, CHANGE)
     result, why = judge(clients)
     assert result is PASS
-    assert why.endswith("but no broker refused clients")
+    assert why.endswith("but Sluice saw no lasting refusal")
 
 
 def test_one_silent_partition_is_not_local_while_the_canary_serves_another_of_its_topic(clients):

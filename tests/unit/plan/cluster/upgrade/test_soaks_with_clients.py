@@ -181,6 +181,39 @@ def test_offsets_that_cannot_be_read_are_no_success(fleet, clients):
     assert (fleet.order, fleet.record.clients_failing_since) == ([1], None)
 
 
+@pytest.mark.parametrize("when", ["before the canary", "in the soak"])
+def test_counters_are_judged_although_offsets_cannot_be_read(fleet, clients, when):
+    clients.error = "no response" if when == "before the canary" else ""
+    clients.fail(1, TOO_LARGE, restart_canary(fleet))
+    clients.error = "no response" if when == "in the soak" else ""
+    fleet.play(UpgradePhase.ROLLED_BACK)
+
+
+def test_a_pause_does_not_end_because_the_rest_of_the_topic_falls_silent_too(fleet, clients):
+    changed = restart_canary(fleet)
+    clients.stop(ends("orders", 1), changed)
+    clients.stop(ends("orders", 0, 2), changed + 55)
+    fleet.play(UpgradePhase.ROLLED_BACK)
+    assert fleet.record.evidence[0].endswith("after clients failed on broker 1")
+
+
+def test_a_long_soak_does_not_pass_because_the_refused_client_has_given_up(fleet, clients):
+    fleet.policy = make_policy(300)
+    changed = restart_canary(fleet)
+    clients.fail(1, LOGINS, changed, until=changed + 120)
+    clients.stop(ends("orders"), changed)
+    fleet.play(UpgradePhase.ROLLED_BACK)
+    assert fleet.order == [1]
+
+
+@pytest.mark.parametrize("soak", [1, 10, 20])
+def test_a_soak_with_time_for_few_samples_still_ends_in_a_verdict(fleet, clients, soak):
+    fleet.policy = make_policy(soak)
+    clients.fail(1, TOO_LARGE, restart_canary(fleet))
+    assert time_until_next_node(fleet) < 60
+    assert fleet.record.phase is UpgradePhase.ROLLING_BACK
+
+
 def test_an_offset_that_stopped_in_one_soak_is_not_expected_in_the_next(fleet, clients):
     fleet.policy = Upgrade.model_validate({"canary": {"steps": [{"count": 1}]}})
     clients.stop(ends("orders"), restart_canary(fleet))
@@ -301,7 +334,10 @@ def test_a_broker_that_was_always_the_busiest_passes_unless_it_gets_busier(fleet
 
 
 @pytest.mark.parametrize(("seconds", "passes"), [(0.3, True), (0.7, False)])
-def test_a_broker_that_was_always_the_slowest_is_compared_with_itself(fleet, seconds, passes):
+@pytest.mark.parametrize("is_new_operator", [False, True])
+def test_a_broker_that_was_always_the_slowest_is_compared_with_itself(fleet, seconds, passes, is_new_operator):
+    if is_new_operator:
+        fleet.look()  # the upgrade begins before the probe has any results
     slow = ProbeResults({"end_to_end": [0.2] * 5})
     fleet.observed = {"measured_before": {**fleet.measured, 1: slow}}
     fleet.measured = {**fleet.measured, 1: replace(slow, seconds={"end_to_end": [seconds] * 5})}
