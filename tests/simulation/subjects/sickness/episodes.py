@@ -92,7 +92,7 @@ class SickLeaders(Subject):
     def lack_eligible_replica(self, broker):
         """With a minimum of one, the leader goes on committing alone, so no follower is eligible."""
         with self.episode("Restart"):
-            self._kafka.create_topic("loose", len(self._kafka.brokers), {"min.insync.replicas": 1}, replicas=3)
+            self._producers.create_topic("loose", min_isr=1)
             self._producers.topics.append("loose")
             node = self.make_sick(broker)
             self.request_restart(node)

@@ -37,7 +37,17 @@ class Producers(Subject):
         self._cluster.nodes.on_change.append(lambda _: self._find_sick())
 
     def begin(self):
-        self._kafka.create_topic(TOPIC, len(self._kafka.brokers), {"min.insync.replicas": 2}, replicas=3)
+        self.create_topic(TOPIC, min_isr=2)
+
+    def create_topic(self, name, min_isr):
+        """Each broker leads one partition."""
+        kafka, brokers = self._kafka, sorted(self._kafka.brokers)
+        for partition in kafka.create_topic(
+            name, len(brokers), {"min.insync.replicas": min_isr}, replicas=3
+        ).partitions:
+            kafka.reassign(*partition.place, (brokers * 2)[partition.index :][:3])
+            kafka.finish_reassignments()
+            kafka.elect(partition, preferred=True)
 
     def start(self):
         self._step()

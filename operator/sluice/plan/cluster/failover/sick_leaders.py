@@ -5,8 +5,8 @@ Kafka elects no other leader. A leader is also alone if its followers are at fau
 
 - A follower that is fenced, or has only just started, says nothing about its leader.
 - A follower that is sick, or an overload of all brokers, shows under the other leaders too.
-- An idle partition keeps its followers in sync even if they fetch nothing. So a follower needs a *witness*: a partition
-  of another leader whose high watermark grows while the follower is in sync. The probe's partitions are never idle.
+- An idle partition keeps its followers in sync even if they fetch nothing. So one follower needs a *witness*: a
+  partition of another leader whose high watermark grows while it is in sync. The probe's partitions are never idle.
 - A follower whose lag falls is catching up.
 
 `find_suspects` judges one description of the topics. `is_sick` judges a suspect by offsets that are sampled over time.
@@ -44,11 +44,13 @@ class Suspect:
     Attributes:
         partitions: the partitions in which it is alone.
         witnesses: for each follower, partitions of other leaders in which that follower is in sync.
+        teams: the distinct sets of followers of its partitions. One set is enough to show that it is sick.
     """
 
     broker: int
     partitions: Sequence[TopicPartition]
     witnesses: Mapping[int, Sequence[TopicPartition]]
+    teams: Collection[frozenset[int]]
 
 
 @dataclass(frozen=True)
@@ -87,18 +89,22 @@ def find_suspects(topics: Iterable[TopicDescription], kafka: KafkaState, startin
     witnesses = _find_witnesses(topics, kafka, {id_ for _, followers in alone.values() for id_ in followers})
     by_leader: dict[int, list[TopicPartition]] = defaultdict(list)
     for name, (leader, followers) in sorted(alone.items()):
-        if followers <= witnesses.keys():
+        if followers <= witnesses.keys() and any(witnesses[id_] for id_ in followers):
             by_leader[leader].append(name)
-    return [
-        Suspect(leader, names, {id_: witnesses[id_] for name in names for id_ in alone[name][1]})
-        for leader, names in sorted(by_leader.items())
-    ]
+    suspects = []
+    for leader, names in sorted(by_leader.items()):
+        teams = {alone[name][1] for name in names}
+        suspects.append(Suspect(leader, names, {id_: witnesses[id_] for team in teams for id_ in team}, teams))
+    return suspects
 
 
 def _find_witnesses(
     topics: Iterable[TopicDescription], kafka: KafkaState, followers: Collection[int]
 ) -> dict[int, list[TopicPartition]]:
-    """Partitions that can show that a follower works. A follower that lags under most of its leaders has no entry."""
+    """Partitions that can show that a follower works. A follower that lags under most of its leaders has no entry.
+
+    A follower that has only one leader says nothing either way, and has an empty entry.
+    """
     adding = {partition.name: partition.adding for partition in kafka.partitions if partition.adding}
     lags_under: dict[int, set[int]] = defaultdict(set)
     in_sync: dict[int, list[tuple[int, TopicPartition]]] = defaultdict(list)
@@ -112,7 +118,11 @@ def _find_witnesses(
                     in_sync[id_].append((leader, name))
                 else:
                     lags_under[id_].add(leader)
-    return {id_: chosen for id_ in followers if (chosen := _choose_witnesses(in_sync[id_], lags_under[id_]))}
+    return {
+        id_: chosen
+        for id_ in followers
+        if (chosen := _choose_witnesses(in_sync[id_], lags_under[id_])) or len(lags_under[id_]) == 1
+    }
 
 
 def _choose_witnesses(in_sync: Sequence[tuple[int, TopicPartition]], lags_under: set[int]) -> list[TopicPartition]:
@@ -134,16 +144,13 @@ def is_sick(suspect: Suspect, samples: Sequence[OffsetSample], *, was_sick: bool
     Without the probe, all other partitions may be idle, because producers wait for the sick leader. Two followers that
     are left behind by the same leader then count as each other's witnesses.
     """
-    progress = {_assess_progress(suspect.broker, follower, samples) for follower in suspect.witnesses}
-    if _Progress.CATCHING_UP in progress:
-        return False
+    progress = {follower: _assess_progress(suspect.broker, follower, samples) for follower in suspect.witnesses}
     if was_sick:
+        return any(all(progress[id_] is not _Progress.CATCHING_UP for id_ in team) for team in suspect.teams)
+    left_behind = [team for team in suspect.teams if all(progress[id_] is _Progress.LEFT_BEHIND for id_ in team)]
+    if not has_probe and any(len(team) > 1 for team in left_behind):
         return True
-    if _Progress.UNKNOWN in progress:
-        return False
-    if not has_probe and len(suspect.witnesses) > 1:
-        return True
-    return all(_has_witness(follower, samples) for follower in suspect.witnesses)
+    return any(_has_witness(follower, samples) for follower in frozenset[int]().union(*left_behind))
 
 
 def _has_witness(follower: int, samples: Sequence[OffsetSample]) -> bool:

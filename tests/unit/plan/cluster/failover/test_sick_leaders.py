@@ -32,7 +32,12 @@ def suspects(layout: Layout, serving: str = "123", starting: Collection[int] = (
 
 
 def test_a_leader_that_is_alone_beside_working_followers_is_suspected() -> None:
-    assert suspects({"a": ("123", "1"), **OTHERS}) == [Suspect(1, [A], {2: [TopicPartition("c", 0)], 3: [B]})]
+    expected = Suspect(1, [A], {2: [TopicPartition("c", 0)], 3: [B]}, {frozenset({2, 3})})
+    assert suspects({"a": ("123", "1"), **OTHERS}) == [expected]
+
+
+def test_a_follower_without_another_leader_does_not_hide_a_sick_leader() -> None:
+    assert suspects({"a": ("123", "1"), "b": ("23", "23")}) == [Suspect(1, [A], {2: [], 3: [B]}, {frozenset({2, 3})})]
 
 
 @pytest.mark.parametrize(
@@ -65,7 +70,7 @@ def test_a_fenced_leader_is_not_sick() -> None:
 
 def test_a_fenced_follower_does_not_hide_a_sick_leader() -> None:
     layout = {"a": ("123", "1"), "b": ("431", "431")}
-    assert suspects(layout, serving="134") == [Suspect(1, [A], {3: [B]})]
+    assert suspects(layout, serving="134") == [Suspect(1, [A], {3: [B]}, {frozenset({3})})]
 
 
 def test_two_leaders_can_be_sick_in_a_large_cluster() -> None:
@@ -79,7 +84,7 @@ def test_the_probe_is_the_first_of_a_bounded_number_of_witnesses() -> None:
     assert (witnesses[0].topic, len(witnesses)) == ("sluice-probe", 50)
 
 
-SUSPECT = Suspect(1, [A], {2: [B]})
+SUSPECT = Suspect(1, [A], {2: [B]}, [frozenset({2})])
 
 
 def sample(second: int, leader: int | None, follower: int | None, witness: int) -> OffsetSample:
@@ -111,9 +116,14 @@ def test_a_leader_remains_sick_until_a_follower_catches_up() -> None:
     assert not is_sick(SUSPECT, [first, sample(3, 100, 60, 7)], was_sick=True, has_probe=True)
 
 
+def test_a_follower_whose_other_partitions_are_idle_does_not_hide_a_sick_leader() -> None:
+    both = replace(SUSPECT, witnesses={2: [B], 3: [B]}, teams=[frozenset({2, 3})])
+    assert is_sick(both, [sample(0, 100, 50, 7), sample(6, 100, 50, 8)], was_sick=False, has_probe=True)
+
+
 def test_without_the_probe_two_followers_need_no_witness() -> None:
     idle = [sample(0, 100, 50, 7), sample(6, 100, 50, 7)]
-    both = replace(SUSPECT, witnesses={2: [B], 3: [B]})
+    both = replace(SUSPECT, witnesses={2: [B], 3: [B]}, teams=[frozenset({2, 3})])
     assert is_sick(both, idle, was_sick=False, has_probe=False)
     assert not is_sick(both, idle, was_sick=False, has_probe=True)
     assert not is_sick(SUSPECT, idle, was_sick=False, has_probe=False)
