@@ -185,6 +185,19 @@ class FormerClient(Model):
     last_used: Timestamp = Field(description="When the client was last connected with this login, to the minute.")
 
 
+class UnusedPeriod(Model):
+    """The time in which the brokers have reported no connection. It continues when a broker restarts."""
+
+    since: Timestamp = Field(
+        description="Start of the period, to the minute. A broker forgets its clients when it restarts, so each restart "
+        "moves the start forward by the time that the broker hadn't reported yet."
+    )
+    checked_at: Timestamp = Field(
+        description="When all brokers last reported. Updated every half hour. If a broker starts more than an hour "
+        "after the last reports, the period begins again."
+    )
+
+
 class FormerLogin(Model):
     """A login that was replaced, and is still valid."""
 
@@ -207,6 +220,11 @@ class FormerLogin(Model):
     )
     more_clients: bool | None = Field(
         default=None, description="True if brokers have seen more clients within `keys.unusedFor` than `clients` lists."
+    )
+    unused: UnusedPeriod | None = Field(
+        default=None,
+        description="The time that counts towards `keys.unusedFor`. Missing while the login is in use, and on an "
+        "external cluster.",
     )
     members: list[FormerMember] | None = Field(
         default=None,

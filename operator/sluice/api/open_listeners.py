@@ -5,7 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp
-from sluice.api.keys import MOST_CLIENTS
+from sluice.api.keys import MOST_CLIENTS, UnusedPeriod
 
 
 class OpenListenerClient(Model):
@@ -42,9 +42,13 @@ class OpenListenerStatus(Model):
     )
     unused_since: Timestamp | None = Field(
         default=None,
-        description="No client has been connected since this time. A broker forgets its clients when it restarts, so "
-        "this is never earlier than the last start of a broker, or than `servedSince`. Missing while the listener is in use, and while a "
-        "broker doesn't respond.",
+        description="No broker has reported a client since this time. It is never earlier than `servedSince`. Missing "
+        "while the listener is in use, and while a broker doesn't respond.",
+    )
+    unused: UnusedPeriod | None = Field(
+        default=None,
+        description="The record from which `unusedSince` continues after a broker was unavailable or has restarted. "
+        "Missing while the listener is in use.",
     )
     confirmed_at: Timestamp | None = Field(
         default=None,

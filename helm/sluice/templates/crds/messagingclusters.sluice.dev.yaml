@@ -4241,9 +4241,26 @@ spec:
                     unusedSince:
                       format: date-time
                       type: string
-                      description: No client has been connected since this time. A broker forgets its clients when it restarts,
-                        so this is never earlier than the last start of a broker, or than `servedSince`. Missing while the
-                        listener is in use, and while a broker doesn't respond.
+                      description: No broker has reported a client since this time. It is never earlier than `servedSince`.
+                        Missing while the listener is in use, and while a broker doesn't respond.
+                    unused:
+                      description: The record from which `unusedSince` continues after a broker was unavailable or has restarted.
+                        Missing while the listener is in use.
+                      properties:
+                        since:
+                          description: Start of the period, to the minute. A broker forgets its clients when it restarts,
+                            so each restart moves the start forward by the time that the broker hadn't reported yet.
+                          format: date-time
+                          type: string
+                        checkedAt:
+                          description: When all brokers last reported. Updated every half hour. If a broker starts more than
+                            an hour after the last reports, the period begins again.
+                          format: date-time
+                          type: string
+                      required:
+                      - since
+                      - checkedAt
+                      type: object
                     confirmedAt:
                       format: date-time
                       type: string

@@ -652,6 +652,24 @@ spec:
                     moreClients:
                       type: boolean
                       description: True if brokers have seen more clients within `keys.unusedFor` than `clients` lists.
+                    unused:
+                      description: The time that counts towards `keys.unusedFor`. Missing while the login is in use, and on
+                        an external cluster.
+                      properties:
+                        since:
+                          description: Start of the period, to the minute. A broker forgets its clients when it restarts,
+                            so each restart moves the start forward by the time that the broker hadn't reported yet.
+                          format: date-time
+                          type: string
+                        checkedAt:
+                          description: When all brokers last reported. Updated every half hour. If a broker starts more than
+                            an hour after the last reports, the period begins again.
+                          format: date-time
+                          type: string
+                      required:
+                      - since
+                      - checkedAt
+                      type: object
                     members:
                       items:
                         description: A member that was in one of a User's groups when a principal was replaced, and still

@@ -45,6 +45,7 @@ from sluice.plan.user.old_login_removal import LoginVerdict, find_previous_login
 from sluice.plan.user.previous_certificates import accepts_previous_certificates
 from sluice.plan.user.rotation import FoundCredentials, IssuedLogin, LoginReplacement, read_key_request
 from sluice.plan.user.scram import SCRAM, is_set_by_sluice
+from sluice.plan.user.unused_period import choose_stored_period
 
 
 @dataclass(frozen=True)
@@ -366,12 +367,21 @@ class UserLogins(RotatingCredentials):
         previous = self._present.previous
         policy = rotation.key_policy(user, self.cluster)
         reports = await self.work.scan.brokers.read_reports(user_name(user)) if previous else {}
-        return [
-            old_login_removal.assess_previous_login(
-                login, find_previous_login(user, login), reports, policy, now, login_expiry(user, login)
-            )
-            for login in previous
-        ]
+        memory = self.work.scan.unused_periods
+        verdicts = []
+        periods = {}
+        for name in previous:
+            before = find_previous_login(user, name)
+            stored = before.unused if before else None
+            if before is not None:
+                before = before.model_copy(update={"unused": memory.recall(user.key, name, stored)})
+            expiry = login_expiry(user, name)
+            verdict = old_login_removal.assess_previous_login(name, before, reports, policy, now, expiry)
+            periods[name] = verdict.login.unused
+            login = verdict.login.model_copy(update={"unused": choose_stored_period(stored, periods[name])})
+            verdicts.append(replace(verdict, login=login))
+        memory.remember(user.key, periods)
+        return verdicts
 
     async def _end_previous_logins(self, logins: Sequence[str]) -> None:
         name = user_name(self.user)

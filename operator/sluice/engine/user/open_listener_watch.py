@@ -14,6 +14,7 @@ from sluice.engine.runtime.index import IndexChange
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.broker_propagation_check import LoginBrokers
 from sluice.engine.user.listener_marks import find_listener_user, list_kept_listeners, remove_forbidden_marks
+from sluice.engine.user.unused_periods import UnusedPeriods
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.cluster.closed_listeners import explain_closed_listener, is_served_to_clients
 from sluice.plan.cluster.open_listener_admission import FORBIDDEN
@@ -25,6 +26,7 @@ from sluice.plan.user.open_listeners import (
     list_markable_listeners,
     list_open_listeners,
 )
+from sluice.plan.user.unused_period import choose_stored_period
 
 _ASK_EVERY: Final = timedelta(seconds=30)
 """A cluster that changes is reconciled every few seconds, and a broker that doesn't answer delays each question."""
@@ -36,6 +38,7 @@ class OpenListenerWatch:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._asked: dict[Key, datetime] = context.index.make_cluster_cache()
+        self._unused = UnusedPeriods(context.index, "MessagingCluster")
         context.index.subscribe(self._note_user_change)
 
     def _note_user_change(self, key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
@@ -106,10 +109,15 @@ class OpenListenerWatch:
             return list(statuses)
         brokers = LoginBrokers(admin)
         updated = []
+        periods = {}
         for status in statuses:
             reports = await brokers.read_uses(listener_use_principal(status.name))
-            updated.append(assess_listener_use(status, reports, self._context.clock()))
+            latest = status.model_copy(update={"unused": self._unused.recall(cluster.key, status.name, status.unused)})
+            assessed = assess_listener_use(latest, reports, self._context.clock())
+            periods[status.name] = assessed.unused
+            updated.append(assessed.model_copy(update={"unused": choose_stored_period(status.unused, assessed.unused)}))
             self._asked[cluster.key] = now
+        self._unused.remember(cluster.key, periods)
         return updated
 
 

@@ -52,6 +52,7 @@ from sluice.engine.user.secret import (
 )
 from sluice.engine.user.step_values import UserScan, UserWork
 from sluice.engine.user.tokens import end_previous_tokens, give_token_subject
+from sluice.engine.user.unused_periods import UnusedPeriods
 from sluice.engine.user.user_provided_password import REREAD_SECONDS, read_own_password
 from sluice.journal.restore_record import RestoreRecords, RestoreStage
 from sluice.kafka.principal_names import own_names
@@ -91,6 +92,7 @@ class UserReconciler:
         self._claims = NameClaims(context, self.kind)
         self._throttle = UserThrottle(context)
         self._trials = PasswordTrials(context)
+        self._unused_periods = UnusedPeriods(context.index, self.kind)
 
     def lane(self, key: Key) -> str:
         """The queue lane of a User: the Users of one cluster are reconciled together."""
@@ -168,7 +170,8 @@ class UserReconciler:
 
     async def _apply_all(self, users: Sequence[User]) -> Results:
         with cache_cluster_secrets():
-            return await run_steps(self._shared_steps(), UserScan(self._context, users, self._open_access))
+            scan = UserScan(self._context, users, self._open_access, self._unused_periods)
+            return await run_steps(self._shared_steps(), scan)
 
     async def _apply_spec(self, scan: UserScan, user: User) -> Outcome | Exception:
         self._context.clusters.resolve(user.spec.cluster_ref, user.namespace)  # the namespace may be refused by now

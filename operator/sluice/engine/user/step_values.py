@@ -18,6 +18,7 @@ from sluice.engine.user.acl_lockout import OpenAccess
 from sluice.engine.user.acls_and_quotas import apply_acl_changes
 from sluice.engine.user.broker_propagation_check import AclPropagation, LoginBrokers
 from sluice.engine.user.secret import UserSecret
+from sluice.engine.user.unused_periods import UnusedPeriods
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.problem import Problem
@@ -40,6 +41,7 @@ class UserScan(ClusterScan[User]):
     """
 
     open_access: OpenAccess
+    unused_periods: UnusedPeriods
     cluster_id: str = field(init=False)
     observed: Mapping[Key, ObservedUser] = field(init=False)
     existing: ExistingAcls = field(default_factory=ExistingAcls)

@@ -14,10 +14,9 @@ from sluice.plan.text import name_items
 from sluice.plan.times import describe_duration, format_time
 from sluice.plan.user.login_names import LoginUse
 from sluice.plan.user.rotation import to_timedelta
+from sluice.plan.user.unused_period import LONGEST_GAP, RECENTLY, extend_unused_period, find_unused_start
 
 UNUSED_FOR: Final = "1d"
-RECENTLY: Final = timedelta(minutes=10)
-"""A login counts as in use for so long after a connection: twice the interval at which brokers are asked."""
 
 Reports = Mapping[int, Mapping[str, LoginUse]]
 """Each registered broker's report, by broker id and login. It is empty for a broker that didn't answer."""
@@ -101,10 +100,11 @@ def assess_previous_login(
     login = _with_last_use(login, uses, now)
     login = _with_clients(login, uses, now - unused_for, now, all_reported=not silent_brokers)
     login = _with_state(login, policy, now, all_reported=all_reported)
+    login = _with_unused_period(login, uses, unused_for, now, all_reported=all_reported)
     users = _list_present_users(login, now)
-    # A broker that has restarted has forgotten connections, and counts from its start.
-    idle_since = [now - use.idle for use in uses]
-    last_possible_use = max(login.replaced_at, login.last_used or login.replaced_at, *idle_since)
+    last_possible_use = max(login.replaced_at, login.last_used or login.replaced_at)
+    if uses:
+        last_possible_use = max(last_possible_use, find_unused_start(login.unused, uses, now))
     unused_at = last_possible_use + unused_for
     end_reason = None
     if all_reported and now >= unused_at:
@@ -132,6 +132,17 @@ def _with_state(login: FormerLogin, policy: UserKeys, now: datetime, *, all_repo
     in_use = is_recent if is_recent or all_reported else None
     ends = [time for time in (_find_end_of_overlap(login, policy), login.certificate_not_after) if time]
     return login.model_copy(update={"in_use": in_use, "ends_at_latest": min(ends, default=None)})
+
+
+def _with_unused_period(
+    login: FormerLogin, uses: Sequence[LoginUse], unused_for: timedelta, now: datetime, *, all_reported: bool
+) -> FormerLogin:
+    before = login.unused
+    if before is not None and login.last_used is not None and login.last_used > before.since:
+        before = None  # an operator that doesn't know the period has recorded a use
+    longest_gap = min(LONGEST_GAP, unused_for)
+    period = extend_unused_period(before, uses, now, all_reported=all_reported, longest_gap=longest_gap)
+    return login.model_copy(update={"unused": period})
 
 
 def _find_end_of_overlap(login: FormerLogin, policy: UserKeys) -> datetime | None:

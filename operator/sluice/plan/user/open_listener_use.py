@@ -1,7 +1,8 @@
 """The clients that still use an open listener, and the evidence that none has for a week.
 
-Only brokers' own reports count as evidence, because a broker sees every connection, also while no operator runs. The
-status changes when a client comes or goes, but not while it stays connected.
+Only brokers' own reports count as evidence, because a broker sees every connection, also while no operator runs.
+`sluice.plan.user.unused_period` joins the reports from before and after a broker's restart. The status changes when a
+client comes or goes, but not while it stays connected.
 """
 
 from __future__ import annotations
@@ -14,7 +15,8 @@ from sluice.api.keys import MOST_CLIENTS
 from sluice.api.open_listeners import OpenListenerClient, OpenListenerStatus
 from sluice.plan.times import format_time
 from sluice.plan.user.login_names import LoginUse
-from sluice.plan.user.old_login_removal import RECENTLY, Reports, to_minute
+from sluice.plan.user.old_login_removal import Reports, to_minute
+from sluice.plan.user.unused_period import RECENTLY, extend_unused_period, find_unused_start
 
 WEEK: Final = timedelta(days=7)
 _CONFIRM_EVERY: Final = timedelta(hours=1)
@@ -28,11 +30,13 @@ def assess_listener_use(before: OpenListenerStatus, reports: Reports, now: datet
     all_reported = bool(uses) and len(uses) == len(reports)
     clients = _merge_clients(before.clients or (), uses, now, all_reported=all_reported)
     still_cut_off = bool(before.more_clients) and len(clients) == MOST_CLIENTS and not all_reported
-    unused_since = _find_unused_since(before, clients, uses, now) if all_reported else None
+    period = extend_unused_period(before.unused, uses, now, all_reported=all_reported) if before.served_since else None
+    unused_since = _find_unused_since(before, clients, find_unused_start(period, uses, now)) if all_reported else None
     fields = {
         "clients": clients[:MOST_CLIENTS] or None,
         "more_clients": len(clients) > MOST_CLIENTS or still_cut_off or None,
         "unused_since": unused_since,
+        "unused": period,
         "confirmed_at": _confirm_week(before, unused_since, now),
     }
     return before.model_copy(update=fields)
@@ -68,7 +72,7 @@ def _merge_clients(
 
 
 def _find_unused_since(
-    before: OpenListenerStatus, clients: Sequence[OpenListenerClient], uses: Sequence[LoginUse], now: datetime
+    before: OpenListenerStatus, clients: Sequence[OpenListenerClient], reported_since: datetime
 ) -> datetime | None:
     """Return the time since which no client has used the listener, by the latest of all evidence of use.
 
@@ -76,9 +80,7 @@ def _find_unused_since(
     """
     if before.served_since is None or any(client.last_used is None for client in clients):
         return None
-    # A broker that has restarted has forgotten connections, and counts from its start.
-    times = [to_minute(now - use.idle) for use in uses]
-    times.append(before.served_since)
+    times = [to_minute(reported_since), before.served_since]
     times += [client.last_used for client in clients if client.last_used is not None]
     if before.unused_since is not None:  # it may come from a broker that was removed since
         times.append(before.unused_since)

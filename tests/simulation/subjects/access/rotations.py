@@ -106,6 +106,51 @@ class UserRotations(Subject):
         cluster.require(key, not is_alert_firing(simulation, key, first.login), ALERTED, "the alert outlasts the login")
         cluster.clean_up(key)
 
+    @action(
+        2,
+        is_epilogue=True,
+        operator=("stays", "dies with the broker"),
+        interruption=(None, None, "use", "gap"),
+    )
+    def overlap_during_restarts(self, operator, interruption):
+        """The broker restarts every hour, and ``unusedFor`` is three hours. Halfway, the period may begin again."""
+        simulation, cluster = self.simulation, self.simulation.cluster
+        key = self._create("user", {"unusedFor": "3h"}, None, authentication=SCRAM)
+        first = cluster.read_credentials(key)
+        since = self._rotate(key)
+        if interruption is not None:
+            self._restart_hourly(since + 1.5 * HOUR, operator)
+            cluster.nodes.connected = lambda: [(first.login, "10.0.0.7")]
+            if interruption == "use":
+                simulation.skip(600)
+            else:
+                simulation.operator_stays_away = True
+                simulation.operator.kill()
+                simulation.skip(2 * HOUR)
+            cluster.nodes.connected = list
+            since = simulation.now
+            self._restart_broker()
+            simulation.operator_stays_away = False
+        self._restart_hourly(since + 3 * HOUR - 300, operator)
+        cluster.require(key, first.find_principal(simulation), _ENDS, f"too early after {interruption}")
+        # Time before a restart that no report has covered doesn't count. A new operator knows less about that.
+        self._restart_hourly(since + (3.5 if operator == "stays" else 7) * HOUR, operator)
+        cluster.require(key, not first.find_principal(simulation), _ENDS, "too late, because the broker restarts")
+        cluster.clean_up(key)
+
+    def _restart_hourly(self, end, operator):
+        simulation = self.simulation
+        while simulation.now < end:
+            simulation.skip(min(300, end - simulation.now), looks=1)
+            if simulation.now - simulation.kafka.brokers[0].started >= HOUR:
+                if operator != "stays":
+                    simulation.operator.kill()
+                self._restart_broker()
+
+    def _restart_broker(self):
+        self.simulation.delete(Key("Pod", CLUSTER.namespace, f"{CLUSTER.name}-nodes-0-0"))
+        self.simulation.wait(10)
+
     @action(1.5, always=True, zone=_ZONES, minutes=(60, 240), when_rotated=("before", "within", "after"), death=DEATHS)
     def restart(self, zone, minutes, when_rotated, death=None):
         """The window opens each day at 03:00. The rotation comes before it, just before its end, or just after that."""

@@ -1,5 +1,7 @@
 """Clients that stay connected to open listeners, and the checks of what Sluice reports about them."""
 
+import math
+
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.faults import REPORT_SECONDS
@@ -13,6 +15,8 @@ _COMMANDS = {"status": ("status",), "doctor": ("doctor", CLUSTER.name)}
 _UNUSED = "no client has used it for a week"
 _OLDEST_CONFIRMATION = 2 * 3600
 """Commands read the status, so they can't know of a client that came while no operator could ask the brokers."""
+_LONGEST_GAP = 3600
+"""Clients that a broker has forgotten before it was asked can't be known. After a longer gap, Sluice assumes some."""
 _NEVER_EARLY = "a listener is reported as unused for a week only if no client has used it in that week"
 
 
@@ -32,6 +36,24 @@ class ListenerUse(Subject):
 
     def prepare(self):
         self.connections = {}
+        self._asked, self._reported, self._unknowable = {}, set(), set()
+        kafka = self.simulation.kafka
+        list_uses = kafka.list_listener_uses
+
+        def note_report(listener, node):
+            self._note_report(listener, kafka.brokers[node])
+            return list_uses(listener, node)
+
+        kafka.list_listener_uses = note_report
+
+    def _note_report(self, listener, broker):
+        gap = broker.started - self._asked.get((listener, broker.id), -math.inf)
+        for connection in self.connections.keys() - self._reported:
+            if (connection.listener, connection.node) == (listener, broker.id):
+                self._reported.add(connection)
+                if connection not in broker.anonymous_connections and gap <= _LONGEST_GAP:
+                    self._unknowable.add(connection)
+        self._asked[listener, broker.id] = self.simulation.now
 
     @action(4, always=True, listener=_list_served, address=_ADDRESSES, broker=(0, 1), stays=(True, False))
     def connect(self, listener, address=_ADDRESSES[0], broker=0, stays=True):
@@ -85,6 +107,8 @@ class ListenerUse(Subject):
     def _list_connections(self, listener, since):
         for connection, opened in self.connections.items():
             if connection.listener == listener and (connection.is_open or connection.closed_at > since):
+                if connection in self._unknowable:
+                    continue
                 yield connection, opened
 
     def _list_present(self):

@@ -260,22 +260,23 @@ class PlayedNodes:
         asked = getattr(request, "principal_filter", None) or ""
         if not asked.startswith("LoginUse:"):
             return self._answer(request, version, principal, node)
-        stored, kafka.acls = kafka.acls, list(self._list_uses(asked))
+        stored, kafka.acls = kafka.acls, list(self._list_uses(asked, node))
         try:
             return self._answer(request, version, principal, node)
         finally:
             kafka.acls = stored
 
-    def _list_uses(self, asked):
-        now, connected = self._kafka.now(), self.connected()
+    def _list_uses(self, asked, node):
+        """A broker knows only the connections since its start."""
+        now, connected, started = self._kafka.now(), self.connected(), self._kafka.brokers[node].started
         for acl in self._kafka.acls:
             if acl.principal == asked.replace("LoginUse:", "Login:"):
                 seen = self._last_use.setdefault(acl.name, {"": now})
                 seen |= {address: now for login, address in connected if login == acl.name}
-                for address, time in seen.items():
-                    if address or len(seen) == 1:
-                        host = f"{int((now - time) * 1000)} {address}".strip()
-                        yield Acl("User", acl.name, "Literal", asked, host, "Describe", "Allow")
+                clients = {address: time for address, time in seen.items() if address and time >= started}
+                for address, time in (clients or {"": max(seen[""], started)}).items():
+                    host = f"{int((now - time) * 1000)} {address}".strip()
+                    yield Acl("User", acl.name, "Literal", asked, host, "Describe", "Allow")
 
 
 def _find_keystore(files):

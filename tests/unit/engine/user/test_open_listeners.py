@@ -446,11 +446,12 @@ async def test_the_last_client_is_listed_until_a_week_after_it_has_left(world):
     client.close()
     left = await check_cluster(world, hours=1)
     assert left["clients"] == [{"address": "10.0.0.7", "lastUsed": "2026-03-10T12:00:00Z"}]
-    assert await check_cluster(world, days=6) == left
+    assert await check_cluster(world, minutes=29) == left
+    assert (await check_cluster(world, days=6))["clients"] == left["clients"]
     assert "hasn't confirmed a full week" in diagnose(world)["OpenListener"]
-    unused = await check_cluster(world, days=1)
+    unused = await check_cluster(world, days=1, minutes=1)
     assert "for a week (since 2026-03-10T12:00:00Z)" in diagnose(world)["OpenListenerUnused"]
-    assert await check_cluster(world, minutes=30) == unused
+    assert await check_cluster(world, minutes=29) == unused
 
 
 async def test_a_client_that_came_while_no_operator_ran_prevents_the_claim(world):
@@ -479,6 +480,10 @@ async def test_a_broker_that_is_down_or_has_forgotten_its_clients_is_no_evidence
     world.kafka.stop_broker(2)
     assert not {"confirmedAt", "unusedSince"} & (await check_cluster(world, minutes=1)).keys()
     assert "not all brokers have reported" in diagnose(world)["OpenListener"]
+    world.kafka.start_broker(2)
+    assert "confirmedAt" in await check_cluster(world, minutes=1), "the week continues after a short gap"
+    world.kafka.stop_broker(2)
+    world.now += timedelta(hours=2)
     world.kafka.start_broker(2)
     assert "confirmedAt" not in await check_cluster(world, days=6)
     assert "confirmedAt" in await check_cluster(world, days=2)
