@@ -19,6 +19,7 @@ const (
 	checksumAt        = 17
 	attributesAt      = 21
 	lastOffsetDeltaAt = 23
+	maxTimestampAt    = 35
 	headerBytes       = 61
 )
 
@@ -40,6 +41,11 @@ func (h *batchHeader) baseOffset() int64 {
 
 func (h *batchHeader) lastOffset() int64 {
 	return h.baseOffset() + int64(int32(binary.BigEndian.Uint32(h[lastOffsetDeltaAt:])))
+}
+
+// maxTimestamp is negative if no record of the batch has a timestamp.
+func (h *batchHeader) maxTimestamp() int64 {
+	return int64(binary.BigEndian.Uint64(h[maxTimestampAt:]))
 }
 
 // readHeader reads the header of a batch that has to end within the given number of bytes.

@@ -27,6 +27,8 @@ type strayFolder struct {
 	// Null if the folder is empty or damaged.
 	LastBatch    *lastBatch `json:"lastBatch"`
 	TopicDeleted bool       `json:"topicDeleted"`
+	// In milliseconds. Null if it isn't known.
+	MaxTimestamp *int64 `json:"maxTimestamp"`
 }
 
 // listStrays describes the stray folders in Kafka's log folder.
@@ -51,6 +53,7 @@ func listStrays(data string, deleted *deletedTopics) ([]strayFolder, error) {
 		}
 		// One damaged folder must not hide the others. The operator keeps it, and reports that.
 		folder.LastBatch, _ = findLastBatch(filepath.Join(data, folder.Name))
+		folder.MaxTimestamp, _ = findMaxTimestamp(filepath.Join(data, folder.Name))
 		found = append(found, folder)
 	}
 	if len(found) > 0 {

@@ -114,7 +114,10 @@ def _read_evidence(folder: dict[str, Any]) -> StrayEvidence | None:
     header = bytes.fromhex(batch["header"])
     if len(header) != HEADER_BYTES:  # a shorter one would match other batches
         raise ValueError("not the header of a batch")
-    return StrayEvidence(StrayBatch(int(batch["lastOffset"]), int(batch["bytes"]), header), deleted)
+    newest = folder.get("maxTimestamp")  # the image of release 0.5.0 doesn't report it
+    if newest is not None and (type(newest) is not int or newest < 0):
+        raise ValueError("not a timestamp")
+    return StrayEvidence(StrayBatch(int(batch["lastOffset"]), int(batch["bytes"]), header), deleted, newest)
 
 
 def _explain(error: HttpRequestError) -> SupervisorError:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import timedelta
@@ -168,6 +169,50 @@ async def test_the_last_copies_are_kept_after_the_controller_was_restored_from_a
         await reconcile_until(world, reports_both)
         assert measure_folders() == expected
         assert "topic orders may be the only copy" in (await ready_condition(world))["message"]
+        await world.clusters.close()
+
+
+@pytest.mark.usefixtures("patient")
+@pytest.mark.parametrize("is_killed", [False, True])
+async def test_a_folder_expires_by_its_greatest_timestamp(world: World, tmp_path: Path, is_killed: bool) -> None:
+    kafka = await make_nodes(world, tmp_path)
+    stays, away = sorted(kafka.nodes)
+    node = kafka.nodes[away]
+    now_ms = time.time_ns() // 1_000_000
+    old_ms = now_ms - 30 * 86_400_000
+    written = {"expired": [old_ms + 5, old_ms + 9, old_ms, old_ms + 1], "recent": [old_ms, now_ms, old_ms, old_ms]}
+    places = [TopicPartition(name, 0) for name in written]
+
+    def produce() -> None:
+        producer = Producer({**librdkafka_config(admin.settings), "acks": "all"})
+        for topic, times in written.items():
+            for timestamp in times:
+                producer.produce(topic, bytes(BATCH_BYTES), timestamp=timestamp)
+                assert producer.flush(PATIENCE) == 0
+
+    with running_cluster(kafka):
+        await reconcile_cluster(world)
+        admin = await world.clusters.admin_of(world.cluster)
+        await admin.create_topics([NewTopic(name, 1, 2, (("retention.ms", "-1"),)) for name in written])
+        await eventually(in_sync(admin, written, {stays, away}))
+        await asyncio.to_thread(produce)
+        await asyncio.to_thread(node.container.kill if is_killed else node.container.stop)
+        await eventually(succeeds(lambda: admin.reassign({place: [stays] for place in places})))
+        await eventually(in_sync(admin, written, {stays}))
+        topics = await admin.describe_topics(list(written))
+        await eventually(succeeds(lambda: admin.trim(dict.fromkeys(places, 4), topics)))
+        node.start()
+
+        await reconcile_until(world, lambda found: [one.get("folders") for one in found] == [2])
+        admin = await world.clusters.admin_of(world.cluster)
+        folders = await LoopbackSupervisors(kafka).list_stray_folders(f"demo-more-{away}-0", admin.settings)
+        found = {folder.topic: folder.evidence and folder.evidence.max_timestamp_ms for folder in folders}
+        assert found == {topic: max(times) for topic, times in written.items()}
+
+        ten_days = {"retention.ms": str(10 * 86_400_000)}
+        await eventually(succeeds(lambda: admin.alter_topic_configs(dict.fromkeys(written, ten_days))))
+        await reconcile_until(world, lambda found: [one.get("folders") for one in found] == [1])
+        assert [folder.name.partition(".")[0] for folder in node.data.glob("*-stray")] == ["recent-0"]
         await world.clusters.close()
 
 

@@ -1,4 +1,4 @@
-"""The evidence that the supervisor reads from segments: a stray folder's last batch, and deletions of topics."""
+"""The evidence that the supervisor reads from segments: a stray folder's last batch and time, and deleted topics."""
 
 from __future__ import annotations
 
@@ -17,12 +17,13 @@ from tests.simulation.kafka.topics import print_id
 __all__ = ["pod"]
 
 INDEX = SEGMENT.replace(".log", ".index")
+TIME_INDEX = SEGMENT.replace(".log", ".timeindex")
 REMOVE_TOPIC = bytes([1, 9, 0])
 
 
-def encode_batch(base: int, *values: bytes, control: bool = False) -> bytes:
-    records = [Record(base + number, None, value, (), 1000, 0.0) for number, value in enumerate(values)]
-    return Batch(records, base=base, last=records[-1].offset, max_timestamp=1000, control=control).encode()
+def encode_batch(base: int, *values: bytes, control: bool = False, time: int = 1000) -> bytes:
+    records = [Record(base + number, None, value, (), time, 0.0) for number, value in enumerate(values)]
+    return Batch(records, base=base, last=records[-1].offset, max_timestamp=time, control=control).encode()
 
 
 def describe_batch(batch: bytes) -> StrayBatch:
@@ -92,6 +93,39 @@ async def test_the_last_batch_is_reported_only_if_the_log_ends_with_it(pod: Pod)
     pod.start()
     found = [evidence.last_batch for _, evidence in sorted((await read_evidence(pod)).items())]
     assert found == [describe_batch(last)] * len(readable) + [None] * len(unreadable)
+
+
+async def test_the_greatest_timestamp_is_reported_only_if_that_of_every_segment_is_known(pod: Pod) -> None:
+    late = encode_batch(0, b"a", time=9000)
+    early = encode_batch(1, b"b", time=2000)
+    undated = encode_batch(2, b"c", time=-1)
+    later_segment = {"00000000000000000003.log": encode_batch(3, b"d", time=3000)}
+    indexed = {SEGMENT: late + early, INDEX: struct.pack(">ii", 1, len(late))}
+    times = struct.pack(">qiqi", 500, 0, 9000, 0)
+    known = [
+        {SEGMENT: late + early},
+        {SEGMENT: late, **later_segment, "00000000000000000004.log": b""},
+        {**indexed, TIME_INDEX: times},
+        {**indexed, TIME_INDEX: times + bytes(12 * 100_000)},
+        {**indexed, SEGMENT: late + early + encode_batch(2, b"c", time=9000), TIME_INDEX: times[:12]},
+    ]
+    unknown = [
+        {SEGMENT: b""},
+        {SEGMENT: undated},
+        {SEGMENT: late + undated},
+        {SEGMENT: undated, **later_segment},
+        {SEGMENT: late[:-1], **later_segment},
+        indexed,
+        {**indexed, TIME_INDEX: b""},
+        {**indexed, TIME_INDEX: bytes(120)},
+        {**indexed, TIME_INDEX: times[:-1]},
+        {**indexed, TIME_INDEX: struct.pack(">qi", -1, 0)},
+    ]
+    for number, files in enumerate(known + unknown):
+        add_stray(pod, number, files)
+    pod.start()
+    found = [evidence.max_timestamp_ms for _, evidence in sorted((await read_evidence(pod)).items())]
+    assert found == [9000] * len(known) + [None] * len(unknown)
 
 
 async def test_a_topic_counts_as_deleted_once_the_metadata_log_has_the_record(pod: Pod) -> None:

@@ -24,6 +24,13 @@ def test_the_volume_of_a_broker_that_was_removed_while_it_was_down_is_a_copy_unt
         assert simulation.leftovers.find_copies() == []
 
 
+def test_only_the_folder_that_retention_would_have_deleted_is_deleted_after_a_long_outage():
+    with story("production", 11) as simulation:
+        simulation.expired_folders.outlive_retention()
+        kept = {stray.topic for _, stray in simulation.leftovers.list_strays()}
+        assert kept == {"late-then-early", "undated", "compacted-too", "limited-by-size", "held-by-acl"}
+
+
 def test_kept_folders_are_deleted_on_request_wherever_the_operator_is_killed_but_not_under_a_hold():
     with story("production", 11) as simulation:
         leftovers = simulation.leftovers

@@ -16,7 +16,7 @@ from sluice.api.storage_status import BrokerStrayFolders, Room
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster, StrayFoldersView
 from sluice.engine.cluster.stray_verdicts import judge_stray_folders
 from sluice.engine.runtime.errors import ClusterNotReadyError
-from sluice.engine.runtime.holds import all_held_topics, read_held_topics
+from sluice.engine.runtime.holds import all_held_topics, own_settings_in, read_held_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
@@ -255,7 +255,9 @@ class StrayFolderCleaner:
         # Holds from before a restore of Kubernetes are known only by their ACLs.
         by_acl = await read_held_topics(admin)
         not_continued = {folder for disk in disks if disk.last for folder in disk.last.not_continued}
-        verdicts = await judge_stray_folders(admin, folders, self._read_holds(cluster, by_acl), not_continued)
+        held = self._read_holds(cluster, by_acl)
+        own_settings = own_settings_in(self._context.index, cluster.key)
+        verdicts = await judge_stray_folders(admin, folders, held, not_continued, own_settings, self._context.clock())
 
         # Once more, for a hold that was created while Kafka was asked.
         held = self._read_holds(cluster, by_acl)

@@ -1,14 +1,16 @@
-"""Asks Kafka for what decides on stray folders: their topics, and the live batch at each folder's last offset."""
+"""Asks Kafka for what decides on stray folders: their topics, their retention, and each folder's last batch."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from datetime import datetime
 from typing import Final, NamedTuple
 
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.kafka.admin.samples import ANSWER_BYTES
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replicas.expired_stray_folders import EXPIRY_KEYS, has_folder_expired
 from sluice.plan.replicas.stray_folders import (
     HeldNames,
     StrayBatch,
@@ -18,6 +20,7 @@ from sluice.plan.replicas.stray_folders import (
     judge_live_batch,
     judge_stray_folder,
 )
+from sluice.plan.settings.temporary_topic_overrides import OwnSettings
 
 _TOPICS_AT_ONCE: Final = 200
 """Topics that are described together, which limits the memory for a broker that returns with thousands."""
@@ -34,7 +37,12 @@ class _Comparison(NamedTuple):
 
 
 async def judge_stray_folders(
-    admin: KafkaAdmin, folders: Sequence[StrayFolder], held: HeldNames, not_continued: Collection[StrayFolder]
+    admin: KafkaAdmin,
+    folders: Sequence[StrayFolder],
+    held: HeldNames,
+    not_continued: Collection[StrayFolder],
+    own_settings: OwnSettings,
+    now: datetime,
 ) -> Mapping[StrayFolder, StrayVerdict]:
     """Return a verdict for each stray directory, based on what Kafka reports now.
 
@@ -50,6 +58,8 @@ async def judge_stray_folders(
             verdicts[folder] = judge_stray_folder(folder, topics, held)
             if folder in not_continued and verdicts[folder] in _BEFORE_COMPARISON:
                 verdicts[folder] = StrayVerdict.NOT_CONTINUED
+        kept = [folder for folder in group if verdicts[folder] is not StrayVerdict.DELETE]
+        verdicts |= dict.fromkeys(await _find_expired(admin, kept, topics, own_settings, now), StrayVerdict.DELETE)
         # Comparing records is limited to `_ROUNDS` rounds for all groups together.
         while rounds < _ROUNDS and (comparisons := _choose_round(group, verdicts, topics)):
             rounds += 1
@@ -75,6 +85,25 @@ async def _describe_topics(
     if shortened := [folder for folder in folders if folder.is_shortened]:
         answers = await admin.each_topic()
         yield shortened, StrayTopics(answers.found, answers.errors.keys())
+
+
+async def _find_expired(
+    admin: KafkaAdmin, folders: Sequence[StrayFolder], topics: StrayTopics, own_settings: OwnSettings, now: datetime
+) -> list[StrayFolder]:
+    """The folders that retention would have deleted. A folder whose topic's config can't be read isn't among them."""
+    dated = {}
+    for folder in folders:
+        topic = topics.find_topic(folder)
+        if topic is not None and folder.evidence is not None and folder.evidence.max_timestamp_ms is not None:
+            dated[folder] = topic
+    configs = (await admin.each_topic_config({topic.name: EXPIRY_KEYS for topic in dated.values()})).found
+    live = {topic.name: topic for topic in dated.values() if topic.name in configs}
+    own = {name: own_settings(topic, configs[name]) for name, topic in live.items()}
+    return [
+        folder
+        for folder, topic in dated.items()
+        if topic.name in live and has_folder_expired(folder, topic, configs[topic.name], own[topic.name], now)
+    ]
 
 
 def _choose_round(

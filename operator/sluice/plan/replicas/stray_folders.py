@@ -6,6 +6,7 @@ topic was deleted meanwhile. Kafka never uses or deletes such a folder, and rete
 A folder can be the last copy of its records. After the controllers go back to a backup, a moved partition starts again
 with an empty log, which is in sync and uses the same offsets and leader epochs again, and a younger topic is absent.
 So only content shows that a partition continues a folder's log, and only a record of it that a topic was deleted.
+`sluice.plan.replicas.expired_stray_folders` has the rule for records that nobody wants to keep.
 """
 
 from __future__ import annotations
@@ -45,10 +46,12 @@ class StrayEvidence:
     Attributes:
         last_batch: None if the folder is empty or damaged.
         topic_deleted: the broker's copy of the metadata log records the deletion of the folder's topic id.
+        max_timestamp_ms: the greatest timestamp of all segments. None if the supervisor can't tell, or is too old.
     """
 
     last_batch: StrayBatch | None
     topic_deleted: bool
+    max_timestamp_ms: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

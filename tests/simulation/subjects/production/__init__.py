@@ -27,6 +27,7 @@
 ``last_copies.py`` controllers that go back to a backup; checks of stray folders and of every record's last copy
 ``removed_ids.py`` removals from the middle of a pool, also during rolls, drains and the loss of a zone
 ``leftovers.py``   stray folders and retired volumes; checks of Erasures' copies and of requested deletions
+``expired_folders.py`` stray folders that outlive their topic's retention; the check of which are deleted
 ``log_levels.py``  log levels; checks that nodes use them, and of their condition
 =================  ==========================================================================================
 
@@ -42,6 +43,7 @@ from tests.simulation.subjects.production.copying import Copying
 from tests.simulation.subjects.production.drains import BrokerDrains
 from tests.simulation.subjects.production.episodes import Episodes
 from tests.simulation.subjects.production.evictions import Evictions
+from tests.simulation.subjects.production.expired_folders import ExpiredFolders
 from tests.simulation.subjects.production.last_copies import LastCopies
 from tests.simulation.subjects.production.leftovers import Leftovers
 from tests.simulation.subjects.production.listeners import Listeners
@@ -73,6 +75,7 @@ PRODUCTION = (
     BusyMoves,
     Listeners,
     LastCopies,
+    ExpiredFolders,
     RemovedIds,
     LogLevels,
 )

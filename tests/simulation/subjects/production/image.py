@@ -72,7 +72,11 @@ class PlayedImage:
             batch = stray.batches[-1]
             last = StrayBatch(batch.last, batch.size, batch.encode()[:_HEADER_BYTES])
         deleted = stray.topic_id in self._simulation.kafka.deleted_topic_ids
-        return replace(folder, evidence=StrayEvidence(last, deleted))
+        evidence = StrayEvidence(last, deleted)
+        times = [batch.max_timestamp for batch in stray.batches]
+        if times and min(times) >= 0 and hasattr(evidence, "max_timestamp_ms"):  # release 0.5.0 asks for no time
+            evidence = replace(evidence, max_timestamp_ms=max(times))
+        return replace(folder, evidence=evidence)
 
     async def delete_stray_folders(self, host, _settings, names):
         broker = self._find_broker(host)

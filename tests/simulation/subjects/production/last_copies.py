@@ -3,6 +3,7 @@
 from tests.simulation import processes
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.production.expired_folders import has_expired
 from tests.simulation.subjects.production.nodes import read_node_id
 
 _LAST_COPY = "no acknowledged record loses its last copy through an act of Sluice that nobody asked for"
@@ -61,7 +62,7 @@ class LastCopies(Subject):
         """After a backup, a partition moves or a topic is created. Then all nodes stop, and the backup is put back."""
         cluster = self._cluster
         kafka = self._kafka
-        if not cluster.pass_time(900, until=self._is_whole):
+        if not cluster.pass_time(900, until=self.is_whole):
             return
         self._restores += 1
         backup = kafka.back_up_metadata()
@@ -71,7 +72,7 @@ class LastCopies(Subject):
         length = kafka.find_partition(_MOVED_TOPIC, index or 0).end
         self.simulation.outages.lose_all_machines(time="30s")
         kafka.restore_metadata(backup)
-        if not cluster.pass_time(900, until=self._is_whole):
+        if not cluster.pass_time(900, until=self.is_whole):
             return
         if index is not None:
             for _ in range(length + 1):
@@ -87,7 +88,7 @@ class LastCopies(Subject):
         self._cluster.fields["deletionPolicy"] = "Delete"
         self._cluster.apply()
 
-    def _is_whole(self):
+    def is_whole(self):
         cluster = self._cluster
         in_sync = all(len(one.isr) == len(one.replicas) for one in self._kafka.list_partitions())
         all_serve = all(map(cluster.is_serving, {*cluster.list_nodes(), *self._kafka.brokers}))
@@ -141,6 +142,8 @@ class LastCopies(Subject):
             self._check_copies(f"the deletion of the volume of broker {node}", records, without=node)
 
     def _check_folder_deletion(self, node, stray):
+        if has_expired(self._kafka, stray):  # the topic's owner has asked for the deletion of these records
+            return
         act = f"the deletion of the stray folder of {stray.topic}-{stray.index} on broker {node}"
         self._check_copies(act, _list_folder_records(stray))
         if stray.batches and (partition := self._find_live_partition(stray)) is not None:
