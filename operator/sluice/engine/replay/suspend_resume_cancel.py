@@ -34,6 +34,8 @@ from sluice.plan.replay.status_messages import ReplayReport
 
 _UNMOVED_FOR: Final = timedelta(hours=6)
 """Time without progress after which Sluice commits for a worker that can't start. Kafka keeps offsets for days."""
+_UNMOVED_AT_FIRST: Final = timedelta(minutes=15)
+"""That time for an old replay after the operator's start, so that frequent restarts don't let positions expire."""
 _ASKED_SECONDS: Final = 1.0
 """Between two checks for new requests while a replay is reconciled."""
 _WITHOUT_SPEC: Final[Mapping[Wanted, str]] = {
@@ -138,7 +140,7 @@ class PositionKeeper:
         """
         topics = position_topics(job.spec)
         suspended = suspend_resume_cancel.wanted_state(job.status.control, paused=job.paused) is Wanted.SUSPEND
-        unmoved = self._find_unmoved(job.key, positions)
+        unmoved = self._find_unmoved(job, positions)
 
         def in_kafka(part: PartitionRange) -> TopicPartition:
             return TopicPartition(topics[part.place[0]], part.partition)
@@ -157,7 +159,7 @@ class PositionKeeper:
                 to_renew[shard] = [in_kafka(part) for part in parts]
         if to_renew:
             await renew_positions(admin, self._context.fence, run_name_of(job), to_renew)
-            self._last_moves.pop(job.key, None)
+            self._last_moves[job.key] = {}
         if suspended:
             return
 
@@ -169,11 +171,15 @@ class PositionKeeper:
         """Drop the state of a replay that was deleted, or whose workers start again."""
         self._last_moves.pop(key, None)
 
-    def _find_unmoved(self, key: Key, positions: Mapping[Place, CommittedPosition]) -> set[Place]:
+    def _find_unmoved(self, job: ReplayJob, positions: Mapping[Place, CommittedPosition]) -> set[Place]:
         """Partitions whose positions haven't moved for hours."""
         now = self._context.clock()
+        key = job.key
+        moved_at = now
+        if key not in self._last_moves and now - job.created >= _UNMOVED_FOR:
+            moved_at -= _UNMOVED_FOR - _UNMOVED_AT_FIRST
         before = self._last_moves.get(key, {})
-        moves = {place: (at.offset, now) for place, at in positions.items()}
+        moves = {place: (at.offset, moved_at) for place, at in positions.items()}
         moves |= {place: known for place, known in before.items() if place in moves and moves[place][0] == known[0]}
         self._last_moves[key] = moves
         return {place for place, (_, since) in moves.items() if now - since >= _UNMOVED_FOR}

@@ -18,6 +18,8 @@ from sluice.plan.workers.pods import steady_workers
 
 _EVERY: Final = timedelta(hours=6)
 """Kafka keeps offsets for days. A commit for a worker fences it, in case it has just started, so it has to be rare."""
+_AT_FIRST: Final = timedelta(minutes=15)
+"""The first interval after the operator's start, so that frequent restarts don't let positions expire."""
 
 
 class IdlePositionKeeper:
@@ -25,15 +27,18 @@ class IdlePositionKeeper:
 
     def __init__(self) -> None:
         self._last_looks: dict[Key, tuple[datetime, Mapping[TopicPartition, int]]] = {}
+        self._renewed: set[Key] = set()
 
     def forget(self, key: Key) -> None:
         """Drop what is remembered of a cluster's positions."""
         self._last_looks.pop(key, None)
+        self._renewed.discard(key)
 
     def is_due(self, current: RestorePass) -> bool:
         """Whether it is time to look at the positions again."""
         last = self._last_looks.get(current.cluster.key)
-        return last is None or abs(current.context.clock() - last[0]) >= _EVERY
+        interval = _EVERY if current.cluster.key in self._renewed else _AT_FIRST
+        return last is None or abs(current.context.clock() - last[0]) >= interval
 
     async def keep_alive(self, current: RestorePass, plan: RestorePlan, positions: Positions) -> None:
         """Commit again if that is due. ``positions`` has all partitions with records."""
@@ -71,4 +76,5 @@ class IdlePositionKeeper:
             }
             if idle:
                 await renew_positions(current.admin, context.fence, current.run_name, idle)
+            self._renewed.add(key)
         self._last_looks[key] = now, {place: position.offset for place, position in positions.items()}

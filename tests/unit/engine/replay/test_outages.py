@@ -119,6 +119,18 @@ async def test_positions_of_workers_that_never_start_dont_expire(world: World) -
     assert world.traces.did == ["kept [0, 1, 2]"]
 
 
+async def test_positions_dont_expire_although_the_operator_restarts_every_hour(world: World) -> None:
+    await start_copying(world)
+    pod(world, {"phase": "Pending"}, annotations={"batch.kubernetes.io/job-completion-index": "0"})
+    world.traces.did.clear()
+    for _ in range(7):
+        world.restart()
+        for _ in range(2):
+            later(world, 1800)
+            await world.job.reconcile()
+    assert "kept [0, 1, 2]" in world.traces.did
+
+
 async def test_a_worker_that_waits_for_long_is_left_alone(world: World) -> None:
     await start_copying(world)
     running = {

@@ -41,18 +41,24 @@ from tests.unit.engine.restore.small_restores import (
 from tests.unit.engine.world import CLUSTER
 
 
-async def wait_two_days(world):
+async def wait_two_days(world, *, restarts=False):
     """Kafka forgets offsets after a day, and the operator looks every three hours."""
     world.kafka.static_config["offsets.retention.minutes"] = "1440"
     for _ in range(16):
         await pass_time(world, 3 * 3600)
         world.kafka.expire_offsets()
         await world.settle(CLUSTER)
+        if restarts:
+            world.restart()
+            await world.settle(CLUSTER)
 
 
-@pytest.mark.parametrize("workers", ["absent", "failed", "stopped for a full disk"])
+@pytest.mark.parametrize(
+    ("workers", "restarts"),
+    [("absent", False), ("absent", True), ("failed", False), ("stopped for a full disk", False)],
+)
 @story
-async def test_a_restore_that_waits_for_longer_than_kafka_keeps_offsets_goes_on(world, workers):
+async def test_a_restore_that_waits_for_longer_than_kafka_keeps_offsets_goes_on(world, workers, restarts):
     archive = await make_archive(world)
     orders, packs = archive.add_topic("orders", 2), []
     for partition, value in ((0, b"0"), (0, b"1"), (1, b"2"), (1, b"3"), (1, b"4")):
@@ -67,7 +73,7 @@ async def test_a_restore_that_waits_for_longer_than_kafka_keeps_offsets_goes_on(
     elif workers != "absent":
         leave_free(world.kafka, 10)
 
-    await wait_two_days(world)
+    await wait_two_days(world, restarts=restarts)
 
     world.bucket().objects[packs[-1]] = lost
     leave_free(world.kafka, 1_000_000)
