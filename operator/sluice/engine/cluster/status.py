@@ -333,7 +333,9 @@ class ClusterReport:
 
     def _describe_remaining(self) -> str:
         members = self.decided.view.members
-        left = sum(not member.current for member in members)
+        is_rolling_back = any(member.rolling_back for member in members)
+        # The nodes that never got a failed change aren't current, and won't be restarted.
+        left = sum(member.rolling_back if is_rolling_back else not member.current for member in members)
         return f"{left} of {format_count(len(members), 'node')} {is_or_are(left)} still to be restarted"
 
 

@@ -118,7 +118,7 @@ def _plan_needed_nodes(
     # Whole partitions can spare any one replica, and nearly all are whole.
     incomplete = [partition for partition in kafka.partitions if not partition.whole]
     kafka = without_idle_probes(replace(kafka, partitions=incomplete), nodes)
-    if not unready and (sick := _find_evictable_sick_leader(nodes, kafka)):
+    if sick := _find_evictable_sick_leader(nodes, kafka):
         return EvictionBudget(unprotected=unused | {sick.id})
     if not unready and not any(list_stop_objections(node, nodes, kafka) for node in needed):
         return EvictionBudget(is_open=True, unprotected=unused)

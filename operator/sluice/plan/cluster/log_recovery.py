@@ -15,6 +15,8 @@ from sluice.plan.text import format_count
 
 _TIME_TO_TELL: Final = timedelta(minutes=1)
 """Time for a broker to show a recovery in its metrics, after it or the operator has started."""
+_SLOW_START: Final = timedelta(minutes=3)
+"""Time after which a failure to read a broker's metrics is reported. Every broker begins with that port closed."""
 
 
 @dataclass(frozen=True)
@@ -46,14 +48,12 @@ class RecoveryProgress:
         """Whether the broker is recovering, or has been watched too briefly to tell."""
         return self.recovering or now - self.at < _TIME_TO_TELL
 
-    def describe(self) -> str:
+    def describe(self, now: datetime) -> str:
         """The state of the recovery, as a clause for conditions; empty if there is nothing to say."""
         if self.remaining is None:
-            return (
-                f"Sluice can't read its metrics to check whether it is recovering its logs: {self.error}"
-                if self.error
-                else ""
-            )
+            if not self.error or now - self.at < _SLOW_START:
+                return ""
+            return f"Sluice can't read its metrics to check whether it is recovering its logs: {self.error}"
         left = f"{format_count(self.remaining.logs, 'log')} left"
         if self.recovering:
             return f"it is recovering its logs ({left})"

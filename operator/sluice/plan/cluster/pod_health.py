@@ -56,7 +56,7 @@ def pod_health(
     container = kafka_status(pod)
     if container and (health := _assess_kafka_container(pod, container, now, recovery)):
         return health
-    if recovery is not None and (progress := recovery.describe()):
+    if recovery is not None and (progress := recovery.describe(now)):
         return NodeHealth.STARTING, f"it is starting; {progress}"
     return NodeHealth.STARTING, "it is starting" if container else "its pod is being created"
 
@@ -112,7 +112,7 @@ def _assess_kafka_container(
             "recover its logs, raise startupTimeoutSeconds in its pool"
         )
     if recovery is not None and recovery.recovering:
-        return NodeHealth.STARTING, recovery.describe()
+        return NodeHealth.STARTING, recovery.describe(now)
     restarts = container.get("restartCount", 0)
     if restarts >= _CRASHES and not container.get("ready") and _crashed_soon(ended, now):
         return NodeHealth.STUCK, f"it has crashed {restarts} times ({detail}): see the log of its pod"

@@ -108,7 +108,7 @@ class NodeState:
     sick_since: datetime | None = None
     """Since when the broker has been a sick leader: its followers can't stay in sync with it, but can with others."""
     reverting: bool = False
-    """Its restart takes back an unfinished change, or replaces it by another. Only known beside a sick leader."""
+    """Its restart takes back or replaces an unfinished change, or may cure it. Only known beside a sick leader."""
     canary_rank: int = 0
     """Among nodes whose turn it is, the one with the highest rank restarts first, because most clients test it."""
 
@@ -153,6 +153,7 @@ class PartitionState:
     staying: frozenset[int]
     adding: frozenset[int] = frozenset()
     eligible: frozenset[int] | None = None
+    leader: int | None = None
 
     @property
     def needed(self) -> int:
@@ -455,6 +456,7 @@ def list_unasked_stop_objections(node: NodeState, nodes: Sequence[NodeState], ka
         for partition in kafka.partitions
         if node.id in partition.isr and partition.name not in alone and partition.name.topic != PROBE_TOPIC
         if partition.remaining(node.id) < min(partition.min_isr, partition.copies)
+        if not _heals_after_stop(partition, node.id, kafka.brokers)
     ]
     return [f"without {node.name}, these partitions would refuse writes: {join_some(paused)}"] if paused else []
 
@@ -473,11 +475,25 @@ def _may_stop_sick_leader(node: NodeState, nodes: Sequence[NodeState], kafka: Ka
         return _Verdict([f"{_names(unnoticed)} not ready, and Kafka hasn't detected that yet"])
     alone = kafka.list_alone(node.id)
     names = {partition.name for partition in alone}
-    others = _partition_objections(
-        node, replace(kafka, partitions=[partition for partition in kafka.partitions if partition.name not in names])
-    )
+    protected = [
+        partition
+        for partition in kafka.partitions
+        if partition.name not in names and not _heals_after_stop(partition, node.id, kafka.brokers)
+    ]
+    others = _partition_objections(node, replace(kafka, partitions=protected))
     quorum = _quorum_objections(node, nodes, kafka.quorum) if node.controller else []
     return _Verdict([*quorum, *_successor_objections(node, alone, kafka.brokers), *others.against], others.notes)
+
+
+def _heals_after_stop(partition: PartitionState, sick_leader: int, serving: frozenset[int]) -> bool:
+    """Whether a sick leader leads a partition whose followers will be enough, once another one leads it.
+
+    A follower stays in sync with an idle partition even if it can't fetch, so such a partition only looks writable. Its
+    other followers can't catch up before the stop.
+    """
+    followers = (partition.staying & serving) - partition.adding - {sick_leader}
+    has_successor = not followers.isdisjoint(partition.isr)
+    return partition.leader == sick_leader and has_successor and len(followers) >= partition.min_isr
 
 
 def _successor_objections(node: NodeState, alone: Sequence[PartitionState], serving: frozenset[int]) -> list[str]:
@@ -491,7 +507,8 @@ def _successor_objections(node: NodeState, alone: Sequence[PartitionState], serv
         (
             f"no available replica is eligible to lead {join_some(stranded)} instead of {node.name}. Bring back any "
             f"broker that is down, or repair {node.name} while it runs. To restart it anyway, delete its pod "
-            f"{pod(node.name)}: those partitions then have no leader until it is back"
+            f"{pod(node.name)}: those partitions then have no leader until it is back, or lose records if they allow "
+            "unclean elections"
         )
     ]
 

@@ -5,6 +5,7 @@ from tests.simulation.subject import Subject
 from tests.simulation.subjects.sickness.cluster import STEP_SECONDS
 
 TOPIC = "orders"
+IDLE_TOPIC = "idle"
 
 
 class Producers(Subject):
@@ -38,6 +39,7 @@ class Producers(Subject):
 
     def begin(self):
         self.create_topic(TOPIC, min_isr=2)
+        self.create_topic(IDLE_TOPIC, min_isr=2)
 
     def create_topic(self, name, min_isr):
         """Each broker leads one partition."""
@@ -64,10 +66,19 @@ class Producers(Subject):
             process.id for process in self._cluster.nodes.processes.values() if self.makes_sick(process)
         }
 
+    def _drop_late_followers(self):
+        """As on real brokers, an idle partition loses a follower that hadn't fetched before its leader fell sick."""
+        for partition in self._kafka.topics[IDLE_TOPIC].partitions:
+            is_whole = len(partition.isr) == len(partition.replicas)
+            if is_whole and partition.leader in self._kafka.refusing_leaders:
+                follower = next(node for node in partition.isr if node != partition.leader)
+                self._kafka.fall_behind(follower, [partition.place], missing_bytes=0)
+
     def _step(self):
         kafka = self._kafka
         self._find_sick()
         kafka.shrink_isrs()
+        self._drop_late_followers()
         self._copy()
         busy = [one for name in self.topics for one in kafka.topics[name].partitions if self.is_busy(one)]
         if all([self._write(partition) for partition in busy]):  # noqa: C419 - each partition gets its write

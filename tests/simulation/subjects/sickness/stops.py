@@ -79,6 +79,11 @@ class Stops(Subject):
             if not any(map(self._kafka.is_serving, partition.eligible)):
                 check = "the only in-sync replica stops only if an eligible replica can lead"
                 self._cluster.report(check, f"broker {node} leaves {partition.place} without a leader")
+        elif partition.leader == node and node in self._kafka.refusing_leaders:
+            # No write to this partition succeeds now. Its followers can get in sync only under another leader.
+            serving = [one for one in partition.replicas if one != node and self._kafka.is_serving(one)]
+            if len(serving) < partition.min_isr < len(partition.replicas):
+                self._cluster.report("no other partition falls below its minimum", f"{partition.place} has {serving}")
         elif node in partition.isr and len(partition.isr) <= partition.min_isr < len(partition.replicas):
             check = "no other partition falls below its minimum"
             self._cluster.report(check, f"broker {node} stops while {partition.place} is on {partition.isr}")

@@ -83,8 +83,10 @@ async def test_the_end_of_a_recovery_is_progress_once_and_the_next_pod_begins_wi
     assert not (await broker.look(None)).recovering
 
 
-async def test_metrics_that_cannot_be_read_are_named():
-    state = await StartingBroker().look(FetchError("no answer within 3 s"))
+async def test_metrics_that_cannot_be_read_are_named_only_if_the_start_takes_unusually_long():
+    broker = StartingBroker()
+    assert (await broker.look(FetchError("no answer within 3 s"))).trouble == "it is starting"
+    state = await broker.look(FetchError("no answer within 3 s"), minutes=3)
     assert state.trouble.endswith("to check whether it is recovering its logs: no answer within 3 s")
 
 

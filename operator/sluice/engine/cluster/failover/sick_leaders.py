@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.failover import Failover, SickLeaderPolicy
 from sluice.api.objects import Key
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import KafkaView, NodesView, ObservedCluster, SickLeadersView
@@ -42,8 +43,6 @@ _JUST_STARTED: Final = timedelta(minutes=1)
 """Time in which a broker that has become ready finds its leaders and begins to catch up."""
 _SHRINK_TIME: Final = timedelta(seconds=75)
 """Time after the probe's first failed write in which a leader drops its followers. That takes 30 to 45 s by default."""
-_MOST_SAMPLED: Final = 100
-"""Partitions of a suspect whose log ends are sampled."""
 
 
 @dataclass(frozen=True)
@@ -100,7 +99,8 @@ class SickLeaderWatch:
             watched_since={id_: watch.since for id_, watch in self._watches.get(cluster.key, {}).items()},
             again=_AGAIN if suspects or may_shrink else math.inf,
         )
-        return replace(observed, view=_mark_sick(observed.view, sick)), replace(kafka, sick_leaders=view)
+        policy = (cluster.spec.failover or Failover()).sick_leader
+        return replace(observed, view=_mark_sick(observed.view, sick, policy)), replace(kafka, sick_leaders=view)
 
     async def _sample(
         self, key: Key, admin: KafkaAdmin, topics: Mapping[str, TopicDescription], suspects: Sequence[Suspect]
@@ -122,12 +122,14 @@ class SickLeaderWatch:
         return watches
 
 
-def _mark_sick(view: NodesView, sick: Mapping[int, datetime]) -> NodesView:
+def _mark_sick(view: NodesView, sick: Mapping[int, datetime], policy: SickLeaderPolicy) -> NodesView:
     if not sick:
         return view
     members = []
     for member in view.members:
-        reverting = member.rolling_back or member.superseded
+        # A change of the spec may be the repair. If Sluice may stop the broker anyway, it gets that change first.
+        may_be_cured = policy is SickLeaderPolicy.RESTART and member.why_target is not None and not member.release_only
+        reverting = member.rolling_back or member.superseded or (may_be_cured and not view.rolled_back)
         node = replace(member.node, sick_since=sick.get(member.node.id), reverting=reverting)
         members.append(replace(member, node=node))
     leftover = [replace(node, sick_since=sick.get(node.id)) for node in view.leftover]
@@ -138,9 +140,8 @@ async def _take_sample(
     admin: KafkaAdmin, topics: Mapping[str, TopicDescription], suspect: Suspect, now: datetime
 ) -> OffsetSample:
     brokers = [suspect.broker, *suspect.witnesses]
-    sampled = suspect.partitions[:_MOST_SAMPLED]
     log_ends, watermarks = await asyncio.gather(
-        asyncio.gather(*(_ask_briefly(admin.log_end_offsets(broker, sampled)) for broker in brokers)),
+        asyncio.gather(*(_ask_briefly(admin.log_end_offsets(broker, suspect.sampled)) for broker in brokers)),
         asyncio.gather(*(_ask_briefly(_read_watermarks(admin, some, topics)) for some in suspect.witnesses.values())),
     )
     return OffsetSample(

@@ -255,5 +255,6 @@ async def kafka_state(
             if move or replicas != isr or len(replicas) <= min_isr or not replicas <= serving:
                 staying = replicas.difference(move.removing) if move else replicas
                 adding = as_set(move.adding if move else ())
-                partitions.append(PartitionState(place, replicas, isr, min_isr, staying, adding))
+                state = PartitionState(place, replicas, isr, min_isr, staying, adding, leader=partition.leader)
+                partitions.append(state)
     return KafkaState(serving, quorum, partitions)

@@ -7,7 +7,7 @@ Kafka elects no other leader. A leader is also alone if its followers are at fau
 - A follower that is sick, or an overload of all brokers, shows under the other leaders too.
 - An idle partition keeps its followers in sync even if they fetch nothing. So one follower needs a *witness*: a
   partition of another leader whose high watermark grows while it is in sync. The probe's partitions are never idle.
-- A follower whose lag falls is catching up.
+- A follower whose lag falls by more than a trickle is catching up.
 
 `find_suspects` judges one description of the topics. `is_sick` judges a suspect by offsets that are sampled over time.
 """
@@ -31,6 +31,12 @@ _STANDSTILL: Final = timedelta(seconds=5)
 """Time without a single copied record after which a follower isn't catching up."""
 _TREND: Final = timedelta(seconds=25)
 """Time in which the lag of a follower that copies records has to fall, since bursts of writes raise it for a moment."""
+_LONGEST_CATCH_UP: Final = timedelta(days=1)
+"""A follower that would need longer gets only a trickle of records from its leader."""
+_MOST_TEAMS: Final = 4
+"""Sets of followers that are sampled. In a large cluster, every other broker follows a suspect."""
+_MOST_SAMPLED: Final = 25
+"""Partitions whose log ends are sampled for each set of followers."""
 _MOST_WITNESSES: Final = 50
 """Partitions that are sampled for each follower."""
 
@@ -43,14 +49,16 @@ class Suspect:
 
     Attributes:
         partitions: the partitions in which it is alone.
-        witnesses: for each follower, partitions of other leaders in which that follower is in sync.
-        teams: the distinct sets of followers of its partitions. One set is enough to show that it is sick.
+        witnesses: for each sampled follower, partitions of other leaders in which that follower is in sync.
+        teams: some distinct sets of followers of its partitions. One set is enough to show that it is sick.
+        sampled: the partitions whose log ends show the progress of these followers.
     """
 
     broker: int
     partitions: Sequence[TopicPartition]
     witnesses: Mapping[int, Sequence[TopicPartition]]
     teams: Collection[frozenset[int]]
+    sampled: Sequence[TopicPartition]
 
 
 @dataclass(frozen=True)
@@ -91,11 +99,25 @@ def find_suspects(topics: Iterable[TopicDescription], kafka: KafkaState, startin
     for name, (leader, followers) in sorted(alone.items()):
         if followers <= witnesses.keys() and any(witnesses[id_] for id_ in followers):
             by_leader[leader].append(name)
-    suspects = []
-    for leader, names in sorted(by_leader.items()):
-        teams = {alone[name][1] for name in names}
-        suspects.append(Suspect(leader, names, {id_: witnesses[id_] for team in teams for id_ in team}, teams))
-    return suspects
+    return [
+        _choose_samples(leader, {name: alone[name][1] for name in names}, witnesses)
+        for leader, names in sorted(by_leader.items())
+    ]
+
+
+def _choose_samples(
+    leader: int, followers: Mapping[TopicPartition, frozenset[int]], witnesses: Mapping[int, Sequence[TopicPartition]]
+) -> Suspect:
+    """A suspect with a bounded number of followers and partitions to sample. Followers of the probe come first."""
+    by_team: dict[frozenset[int], list[TopicPartition]] = defaultdict(list)
+    # The log ends of Kafka's own topics rarely move.
+    for name in sorted(followers, key=lambda name: name.topic.startswith("__")):
+        by_team[followers[name]].append(name)
+    with_probe = {id_ for id_, names in witnesses.items() if names and names[0].topic == PROBE_TOPIC}
+    teams = sorted(by_team, key=with_probe.isdisjoint)[:_MOST_TEAMS]
+    sampled = [name for team in teams for name in by_team[team][:_MOST_SAMPLED]]
+    own_witnesses = {id_: witnesses[id_] for team in teams for id_ in team}
+    return Suspect(leader, list(followers), own_witnesses, set(teams), sampled)
 
 
 def _find_witnesses(
@@ -173,9 +195,17 @@ def _assess_progress(leader: int, follower: int, samples: Sequence[OffsetSample]
     copied = sum(last.log_ends[follower][name] - first.log_ends[follower][name] for name in names)
     if copied <= 0:
         return _Progress.LEFT_BEHIND if last.at - first.at >= _STANDSTILL else _Progress.UNKNOWN
-    before, after = first.log_ends.get(leader, {}), last.log_ends.get(leader, {})
-    if not names <= before.keys() & after.keys():
-        return _Progress.UNKNOWN
-    if copied > sum(after[name] - before[name] for name in names):
-        return _Progress.CATCHING_UP
+    with_leader = [
+        one for one in answered if names <= one.log_ends.get(leader, {}).keys() & one.log_ends[follower].keys()
+    ]
+    if len(with_leader) > 1:
+        before, after = (_count_lag(sample, leader, follower, names) for sample in (with_leader[0], with_leader[-1]))
+        share_of_limit = (with_leader[-1].at - with_leader[0].at) / _LONGEST_CATCH_UP
+        if before - after > after * share_of_limit:
+            return _Progress.CATCHING_UP
+    # A leader that is too slow to report its offsets for so long doesn't serve its followers either.
     return _Progress.LEFT_BEHIND if last.at - first.at >= _TREND else _Progress.UNKNOWN
+
+
+def _count_lag(sample: OffsetSample, leader: int, follower: int, names: Collection[TopicPartition]) -> int:
+    return sum(sample.log_ends[leader][name] - sample.log_ends[follower][name] for name in names)

@@ -362,7 +362,7 @@ def _soak(
     end = find_soak_end(record.soak, seconds)
     if end is None:
         if obstacles := list_soak_obstacles(record, upgraded, state, policy, now):
-            is_late = now - (watched_since(upgraded) or now) >= timedelta(seconds=seconds)
+            is_late = now - (undisturbed_since(record, upgraded) or now) >= timedelta(seconds=seconds)
             return SoakNodes(f"{progress}: {'; '.join(obstacles)}", paused=is_late)
         return RecordUpgrade(record.model_copy(update={"soak": start_soak_clock(record.soak, upgraded, now)}), "")
     if now >= end:

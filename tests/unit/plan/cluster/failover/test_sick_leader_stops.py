@@ -49,7 +49,8 @@ def ids(digits: str) -> frozenset[int]:
 
 def partition(replicas: str, isr: str, eligible: str | None = None, topic: str = "other") -> PartitionState:
     known = None if eligible is None else ids(eligible)
-    return PartitionState(TopicPartition(topic, 0), ids(replicas), ids(isr), 2, ids(replicas), eligible=known)
+    name = TopicPartition(topic, 0)
+    return PartitionState(name, ids(replicas), ids(isr), 2, ids(replicas), eligible=known, leader=int(replicas[0]))
 
 
 def state(*partitions: PartitionState, serving: str = "1234", caught_up: str = "123") -> KafkaState:
@@ -102,11 +103,16 @@ def test_a_sick_leader_with_an_eligible_successor_may_stop() -> None:
         pytest.param(state(partition("123", "1", None)), id="the eligible replicas are unknown"),
         pytest.param(state(partition("124", "1", "4"), serving="123"), id="the eligible replica is fenced"),
         pytest.param(state(ALONE, partition("213", "21")), id="another partition is at its minimum"),
+        pytest.param(state(ALONE, partition("124", "12"), serving="123"), id="its own partition lacks a follower"),
         pytest.param(state(ALONE, caught_up="12"), id="the quorum needs it"),
     ],
 )
 def test_nothing_stops_a_sick_leader_that_the_cluster_needs(kafka: KafkaState) -> None:
     assert not list_allowed(kafka)
+
+
+def test_its_own_partition_that_has_lost_only_one_follower_does_not_keep_a_sick_leader() -> None:
+    assert list_allowed(state(ALONE, partition("123", "12"))) == {"rollback", "request", "eviction", "unasked"}
 
 
 def test_nothing_stops_a_leader_that_is_alone_but_not_sick_or_would_lose_its_volume() -> None:
@@ -117,7 +123,7 @@ def test_nothing_stops_a_leader_that_is_alone_but_not_sick_or_would_lose_its_vol
 def test_a_sick_leader_waits_for_a_node_that_is_down_only_until_kafka_knows() -> None:
     others = [node(2), node(3), replace(node(4), health=NodeHealth.STUCK)]
     assert not list_allowed(KAFKA, others=others)
-    assert list_allowed(state(ALONE, serving="123"), others=others) == {"rollback", "request", "unasked"}
+    assert list_allowed(state(ALONE, serving="123"), others=others) == {"rollback", "request", "eviction", "unasked"}
 
 
 def test_an_ordinary_rolling_restart_waits_for_a_sick_leader() -> None:

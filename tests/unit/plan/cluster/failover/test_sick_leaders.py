@@ -32,12 +32,14 @@ def suspects(layout: Layout, serving: str = "123", starting: Collection[int] = (
 
 
 def test_a_leader_that_is_alone_beside_working_followers_is_suspected() -> None:
-    expected = Suspect(1, [A], {2: [TopicPartition("c", 0)], 3: [B]}, {frozenset({2, 3})})
+    expected = Suspect(1, [A], {2: [TopicPartition("c", 0)], 3: [B]}, {frozenset({2, 3})}, [A])
     assert suspects({"a": ("123", "1"), **OTHERS}) == [expected]
 
 
 def test_a_follower_without_another_leader_does_not_hide_a_sick_leader() -> None:
-    assert suspects({"a": ("123", "1"), "b": ("23", "23")}) == [Suspect(1, [A], {2: [], 3: [B]}, {frozenset({2, 3})})]
+    assert suspects({"a": ("123", "1"), "b": ("23", "23")}) == [
+        Suspect(1, [A], {2: [], 3: [B]}, {frozenset({2, 3})}, [A])
+    ]
 
 
 @pytest.mark.parametrize(
@@ -70,7 +72,7 @@ def test_a_fenced_leader_is_not_sick() -> None:
 
 def test_a_fenced_follower_does_not_hide_a_sick_leader() -> None:
     layout = {"a": ("123", "1"), "b": ("431", "431")}
-    assert suspects(layout, serving="134") == [Suspect(1, [A], {3: [B]}, {frozenset({3})})]
+    assert suspects(layout, serving="134") == [Suspect(1, [A], {3: [B]}, {frozenset({3})}, [A])]
 
 
 def test_two_leaders_can_be_sick_in_a_large_cluster() -> None:
@@ -84,7 +86,7 @@ def test_the_probe_is_the_first_of_a_bounded_number_of_witnesses() -> None:
     assert (witnesses[0].topic, len(witnesses)) == ("sluice-probe", 50)
 
 
-SUSPECT = Suspect(1, [A], {2: [B]}, [frozenset({2})])
+SUSPECT = Suspect(1, [A], {2: [B]}, [frozenset({2})], [A])
 
 
 def sample(second: int, leader: int | None, follower: int | None, witness: int) -> OffsetSample:
@@ -101,13 +103,30 @@ def sample(second: int, leader: int | None, follower: int | None, witness: int) 
         pytest.param(sample(3, 110, 50, 8), False, id="too soon"),
         pytest.param(sample(40, 110, 50, 7), False, id="the witness is idle"),
         pytest.param(sample(40, 110, 70, 8), False, id="the lag falls"),
-        pytest.param(sample(40, None, 70, 8), False, id="the lag may fall"),
+        pytest.param(sample(10, None, 70, 8), False, id="the lag may fall"),
+        pytest.param(sample(40, None, 70, 8), True, id="the leader stays too slow to answer"),
         pytest.param(sample(6, 150, 70, 8), False, id="a burst"),
         pytest.param(sample(30, 150, 70, 8), True, id="the lag keeps growing"),
     ],
 )
 def test_samples_decide_whether_a_suspect_is_sick(latest: OffsetSample, expected: bool) -> None:
     assert is_sick(SUSPECT, [sample(0, 100, 50, 7), latest], was_sick=False, has_probe=True) is expected
+
+
+def test_a_trickle_of_records_is_no_catching_up() -> None:
+    samples = [sample(0, 1_000_000, 50, 7), sample(40, 1_000_000, 51, 8)]
+    assert is_sick(SUSPECT, samples, was_sick=False, has_probe=True)
+    assert is_sick(SUSPECT, samples, was_sick=True, has_probe=True)
+
+
+def test_each_sampled_follower_of_a_large_cluster_has_sampled_partitions() -> None:
+    followers = "2345678"
+    layout = {f"a{id_}-{n}": (f"1{id_}", "1") for id_ in followers for n in range(200)}
+    layout |= {f"b{id_}": (f"9{id_}", f"9{id_}") for id_ in followers} | {"sluice-probe": ("98", "98")}
+    [suspect] = suspects(layout, serving="123456789")
+    assert list(suspect.witnesses) == [8, 2, 3, 4]
+    assert {int(name.topic[1]) for name in suspect.sampled} == set(suspect.witnesses)
+    assert (len(suspect.partitions), len(suspect.sampled)) == (1400, 100)
 
 
 def test_a_leader_remains_sick_until_a_follower_catches_up() -> None:
