@@ -336,6 +336,8 @@ class ClusterReport:
         is_rolling_back = any(member.rolling_back for member in members)
         # The nodes that never got a failed change aren't current, and won't be restarted.
         left = sum(member.rolling_back if is_rolling_back else not member.current for member in members)
+        if not left:
+            return "all nodes have been restarted"
         return f"{left} of {format_count(len(members), 'node')} {is_or_are(left)} still to be restarted"
 
 
