@@ -146,7 +146,9 @@ def test_a_slow_canary_is_rolled_back_and_the_next_attempt_upgrades_all_nodes_wi
         cluster.patch({"upgrade": {"canary": WATCHED["canary"], "analysis": {"maxLatencyMillis": None}}})
         others = Unaware(cluster.client(), "payments", "orders")
         space.run("sluice", "upgrade", "retry", "demo")
-        rollout.until("Complete", nodes=3)
+        checked = rollout.until("Complete", nodes=3)["status"]["upgrade"]["clients"]
+        assert checked.startswith("clients kept using topic"), checked
+        assert "only offsets" not in checked, "the older version's counters have to be readable too"
         assert not others.close()
         assert _images(cluster) == {"4.4.0"}
         assert cluster.wait_ready()["status"]["version"] == "4.4.0"
