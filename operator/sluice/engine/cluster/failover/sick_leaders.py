@@ -46,7 +46,7 @@ _SHRINK_TIME: Final = timedelta(seconds=75)
 
 
 @dataclass(frozen=True)
-class _Watch:
+class _SuspectWatch:
     """An unbroken series of samples of one suspect, which began at ``since``."""
 
     since: datetime
@@ -59,7 +59,7 @@ class SickLeaderWatch:
     def __init__(self, context: Context, probing: ProbeTargets) -> None:
         self._context = context
         self._probing = probing
-        self._watches: dict[Key, dict[int, _Watch]] = context.index.make_cluster_cache()
+        self._watches: dict[Key, dict[int, _SuspectWatch]] = context.index.make_cluster_cache()
 
     async def observe(
         self, objects: ClusterObjects, observed: ObservedCluster, kafka: KafkaView
@@ -104,7 +104,7 @@ class SickLeaderWatch:
 
     async def _sample(
         self, key: Key, admin: KafkaAdmin, topics: Mapping[str, TopicDescription], suspects: Sequence[Suspect]
-    ) -> dict[int, _Watch]:
+    ) -> dict[int, _SuspectWatch]:
         """Add a sample to the watch of each suspect, and end all other watches."""
         now = self._context.clock()
         samples = await asyncio.gather(*(_take_sample(admin, topics, suspect, now) for suspect in suspects))
@@ -114,10 +114,10 @@ class SickLeaderWatch:
             watch = before.get(suspect.broker)
             # A reconciliation takes long if it waits for the sick broker, so the previous sample may be much older.
             if watch is None or now - watch.samples[-1].at > 3 * SAMPLE_WINDOW:
-                watches[suspect.broker] = _Watch(now, [sample])
+                watches[suspect.broker] = _SuspectWatch(now, [sample])
             else:
                 recent = [one for one in watch.samples if now - one.at <= SAMPLE_WINDOW] or watch.samples[-1:]
-                watches[suspect.broker] = _Watch(watch.since, [*recent, sample])
+                watches[suspect.broker] = _SuspectWatch(watch.since, [*recent, sample])
         self._watches[key] = watches
         return watches
 

@@ -34,7 +34,7 @@ _READ_SECONDS: Final = 8
 
 
 @dataclass
-class _Series:
+class _SampleSeries:
     """The samples of one period. ``offsets`` are those that they contain; None until they are chosen."""
 
     period: str
@@ -48,7 +48,7 @@ class ClientSampler:
     def __init__(self, context: Context, read: ReadNode) -> None:
         self._context = context
         self._read = read
-        self._series: dict[Key, _Series] = context.index.make_cluster_cache()
+        self._series: dict[Key, _SampleSeries] = context.index.make_cluster_cache()
 
     def drop_samples(self, key: Key) -> None:
         """Release a cluster's samples, because its upgrade doesn't need them any more."""
@@ -66,7 +66,7 @@ class ClientSampler:
             or series.period != period
             or any(now - s.at > _OUTDATED_SECONDS for s in series.samples[-1:])
         ):
-            series = self._series[key] = _Series(period, None if client_seconds else ())
+            series = self._series[key] = _SampleSeries(period, None if client_seconds else ())
         return await self._add_sample(series, nodes, snapshot, client_seconds)
 
     async def sample_soak(
@@ -82,11 +82,11 @@ class ClientSampler:
         period = f"soak {since}"
         series = self._series.get(key)
         if series is None or series.period != period:
-            series = self._series[key] = _Series(period, offsets)
+            series = self._series[key] = _SampleSeries(period, offsets)
         return await self._add_sample(series, nodes, snapshot, min(seconds, client_samples.ENOUGH_SAMPLED_SECONDS))
 
     async def _add_sample(
-        self, series: _Series, nodes: Sequence[Node], snapshot: KafkaSnapshot, seconds: int
+        self, series: _SampleSeries, nodes: Sequence[Node], snapshot: KafkaSnapshot, seconds: int
     ) -> Sequence[ClientSample]:
         if client_samples.is_sample_due(series.samples, seconds, self._context.clock().timestamp()):
             counters, sample = await asyncio.gather(self._read_nodes(nodes), self._read_offsets(series, snapshot))
@@ -106,7 +106,7 @@ class ClientSampler:
         readings = await asyncio.gather(*map(read, nodes))
         return {node.id: reading for node, reading in zip(nodes, readings, strict=True) if reading is not None}
 
-    async def _read_offsets(self, series: _Series, snapshot: KafkaSnapshot) -> ClientSample:
+    async def _read_offsets(self, series: _SampleSeries, snapshot: KafkaSnapshot) -> ClientSample:
         at = self._context.clock().timestamp()
         try:
             if series.offsets is None:

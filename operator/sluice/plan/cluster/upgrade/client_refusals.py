@@ -24,7 +24,7 @@ Rates = Mapping[str, float]
 """Failures a second, by `ClientFailure.key`."""
 
 
-class _Interval(NamedTuple):
+class _CounterInterval(NamedTuple):
     """The time between two readings of a broker's counters."""
 
     start: float
@@ -105,7 +105,7 @@ def _expect_rate(key: str, broker: int, earlier: Mapping[int, Rates], present: M
     return max(earlier.get(broker, {}).get(key, 0.0) + max(0.0, moved), on_others)
 
 
-def _list_intervals(samples: Sequence[ClientSample], broker: int) -> list[_Interval]:
+def _list_intervals(samples: Sequence[ClientSample], broker: int) -> list[_CounterInterval]:
     """The intervals between consecutive readings of a broker, except across a restart, which resets its counters."""
     readings = [sample.nodes[broker] for sample in samples if broker in sample.nodes]
     intervals = []
@@ -113,11 +113,11 @@ def _list_intervals(samples: Sequence[ClientSample], broker: int) -> list[_Inter
         seconds = second.at - first.at
         if first.clients and second.clients and first.started == second.started and seconds > 0:
             failures = count_failures(first.clients, second.clients, seconds)
-            intervals.append(_Interval(first.at, seconds, failures))
+            intervals.append(_CounterInterval(first.at, seconds, failures))
     return intervals
 
 
-def _split(intervals: Sequence[_Interval]) -> list[list[_Interval]]:
+def _split(intervals: Sequence[_CounterInterval]) -> list[list[_CounterInterval]]:
     """Divide consecutive intervals into parts of the same duration.
 
     An interval that lies across a border belongs to both parts. Otherwise a part could be so short that it falls
@@ -129,7 +129,7 @@ def _split(intervals: Sequence[_Interval]) -> list[list[_Interval]]:
     return [part for part in parts if part]
 
 
-def _add_up(intervals: Sequence[_Interval]) -> tuple[float, Counter[ClientFailure]]:
+def _add_up(intervals: Sequence[_CounterInterval]) -> tuple[float, Counter[ClientFailure]]:
     failures: Counter[ClientFailure] = Counter()
     for interval in intervals:
         failures.update(interval.failures)  # unlike `+`, this keeps negative estimates
