@@ -90,6 +90,7 @@ metadata restored and disk full.
   ``catches_up_slowly``, so does a stop of their broker.
 - ``refusing_leaders`` serve no followers, and ``stalled_followers`` fetch nothing, but both send heartbeats. Writes
   then time out until ``shrink_isrs()`` drops the followers. ``produce_without_waiting`` adds what a failover loses.
+  ``closed_brokers`` accept no connections, and aren't fenced either.
 - A broker with ``cordoned.log.dirs`` gets no new partitions, and no assignment may include it, even if it has the
   replica. A broker that is down stays as it was (``is_cordoned``). ``unregistered_configs`` has what removed ones left.
 - ``brokers[id].strays``: the folders of replicas that were moved or deleted while the broker was down.

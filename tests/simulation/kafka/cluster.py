@@ -114,6 +114,7 @@ class Kafka(
         self.catches_up_slowly = False
         self.refusing_leaders = set()
         self.stalled_followers = set()
+        self.closed_brokers = set()
         self.stopped_controllers = {}
         self.active_controller = None
         self.last_metadata = None

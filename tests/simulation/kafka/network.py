@@ -181,7 +181,7 @@ class _Session:
 
     def reaches(self, node):
         broker = self.kafka.brokers.get(node)
-        if self.kafka.unreachable or broker is None or broker.fenced:
+        if self.kafka.unreachable or broker is None or broker.fenced or node in self.kafka.closed_brokers:
             return False
         kafkas = self._network._kafkas
         return kafkas.get(self._address) is self.kafka or self.kafka in kafkas.values()

@@ -70,6 +70,14 @@ def test_other_brokers_take_over_the_replicas_of_a_broker_that_is_kept_stopped()
         simulation.sick.request_restart(node)
 
 
+@pytest.mark.parametrize("seed", [WITH_PROBE, WITHOUT_PROBE])
+def test_a_leader_that_refuses_the_operator_too_is_restarted_with_an_unknown_loss(seed):
+    with story("sickness", seed) as simulation, simulation.sick.episode("Restart"):
+        simulation.producers.refuses_operator = True
+        simulation.sick.await_unasked_stop(simulation.sick.make_sick(0))
+        assert any("their number is unknown" in notice.text for notice in simulation.notices)
+
+
 def test_a_symptom_that_moves_only_alerts():
     with story("sickness", WITHOUT_PROBE) as simulation:
         simulation.sick.move_symptom(broker=0)

@@ -14,6 +14,7 @@ class Producers(Subject):
     Attributes:
         is_busy: a function of a partition that tells whether producers write to it.
         makes_sick: a function of a process that tells whether it refuses its followers.
+        refuses_operator: a broker that refuses its followers refuses all other connections too.
         backlogs: the bytes that a follower copies in each step, by partition and follower.
         refused_since: the time of the first refused write of the present outage; None while all writes succeed.
     """
@@ -30,6 +31,7 @@ class Producers(Subject):
     def reset(self):
         self.is_busy = lambda _: True
         self.makes_sick = lambda _: False
+        self.refuses_operator = False
         self.backlogs = {}
         self.refused_since = None
         self._kafka.stalled_followers.clear()
@@ -65,6 +67,7 @@ class Producers(Subject):
         self._kafka.refusing_leaders = {
             process.id for process in self._cluster.nodes.processes.values() if self.makes_sick(process)
         }
+        self._kafka.closed_brokers = self._kafka.refusing_leaders if self.refuses_operator else set()
 
     def _drop_late_followers(self):
         """As on real brokers, an idle partition loses a follower that hadn't fetched before its leader fell sick."""
