@@ -60,7 +60,9 @@ class Runner:
         except Exception as error:  # noqa: BLE001 - recorded as the result of the case
             traceback.print_exc()
             # If Sluice has left the cluster broken, the records can't be read, but the case has a result.
-            if not findings.problems:
+            if findings.problems:
+                findings.problems.append(f"the records weren't checked: {error}")
+            else:
                 findings.not_measured = f"{type(error).__name__}: {error}"
         if not findings.passed and self._namespace is not None:
             artifacts.collect(self._environment.kubectl, folder.name, [SYSTEM_NAMESPACE, self._namespace])

@@ -79,6 +79,8 @@ def _expect_stop(trial: Trial, *, pause_is_enough: bool) -> None:
             return
     trial.expect(is_decided, "the rollback starts", _VERDICT_SECONDS)
     trial.expect(lambda: trial.observer.upgrade["phase"] == "RolledBack", "the rollback is complete")
+    # The other brokers serve the clients while the canary restarts, so only its return shows that the change is gone.
+    trial.wait_until_canary_leads()
     trial.expect_writes()
 
 
@@ -158,7 +160,7 @@ def _start_both_producers(trial: Trial) -> None:
 
 def _make_canary_sick(trial: Trial) -> None:
     def harm(_: Trial) -> None:
-        _make_sick(trial, trial.wait_for_soak())
+        _make_sick(trial, trial.wait_until_canary_leads())
         trial.check_soaking()
 
     _start_both_producers(trial)

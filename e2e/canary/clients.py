@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import subprocess
 import sys
 from collections import Counter, defaultdict
@@ -87,7 +88,7 @@ def parse_log(text: str) -> ClientLog:
     for line in text.split("\n")[:-1]:
         event, millis, stream, detail = line.split("\t")
         if event == "error":
-            log.errors[detail[:120]] += 1
+            log.errors[re.sub(r"\b\d+\b", "N", detail)[:160]] += 1  # without numbers, repeated errors are equal
             continue
         log.successes[stream].append(int(millis) / 1000)
         if event == "acknowledged":

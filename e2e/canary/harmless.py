@@ -60,7 +60,7 @@ def _upgrade_harmlessly(trial: Trial, in_soak: Callable[[int], None] | None = No
 
     def step() -> None:
         if in_soak is not None:
-            canary = trial.wait_for_soak()
+            canary = trial.wait_until_canary_leads()
             trial.observe(_INTO_SOAK_SECONDS)
             in_soak(canary)
             trial.check_soaking()

@@ -258,7 +258,7 @@ class Trial:
         self.expect(self.list_changed_pods, "the canary restarts")
         return next(broker for broker in range(3) if self.find_pod_name(broker) == self.list_changed_pods()[0])
 
-    def wait_for_soak(self) -> int:
+    def wait_until_canary_leads(self) -> int:
         """Wait until the canary has restarted and leads its partition again, and return its id."""
         canary = self.wait_for_canary()
         name = self.find_pod_name(canary)
