@@ -87,7 +87,9 @@ class Runner:
 def main(arguments: Sequence[str] | None = None) -> None:
     """Run the benchmark. The exit code is 1 if a case failed or wasn't measured."""
     parser = argparse.ArgumentParser(prog="python -m bench.canary", description=__doc__)
-    parser.add_argument("names", nargs="*", help=f"parts or cases to run (default: all): {', '.join([*PARTS, *CASES])}")
+    parser.add_argument(
+        "names", nargs="*", help=f"parts or cases to run, in this order (default: all): {', '.join([*PARTS, *CASES])}"
+    )
     parser.add_argument("--clusters", type=int, default=1, help="number of Kafka clusters that run cases side by side")
     parser.add_argument("--output", type=Path, default=RESULTS, help="path of the result file")
     options = parser.parse_args(arguments)
@@ -98,7 +100,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     if choose().name != "embedded":
         parser.error("the faults need the embedded Kubernetes cluster: run as root, with SLUICE_CLUSTER=embedded")
     chosen = dict.fromkeys(case for name in options.names or PARTS for case in _select(name))
-    waiting = deque(sorted(chosen, key=lambda case: -case.minutes))
+    waiting = deque(chosen if options.names else sorted(chosen, key=lambda case: -case.minutes))
     console, results, environment = Console(), Results(options.output), prepare(images=USUAL_IMAGES)
     circumstances = {"commit": run(["git", "rev-parse", "--short", "HEAD"]).strip(), "clusters": options.clusters}
     passed = []

@@ -89,7 +89,7 @@ def _check_one_broker_changed(trial: Trial) -> None:
         raise SluiceFailedError("the change reached a second broker")
 
 
-def _check_coordinators(trial: Trial, topic: str) -> None:
+def check_coordinators(trial: Trial, topic: str) -> None:
     """Make sure that each broker coordinates one of the clients, because any broker can become the canary."""
 
     def is_spread() -> bool:
@@ -123,7 +123,7 @@ def _lower_session_timeout(trial: Trial) -> None:
     trial.start(Task("librdkafka", "produce", ("shop",), trial.topic))
     job = Task("librdkafka", "consume", (), trial.topic, pause=1, lifetime=_JOB_SECONDS)
     trial.start(*(replace(job, names=(group,)) for group in name_for_each_coordinator(trial.topic)))
-    _check_coordinators(trial, GROUPS_TOPIC)
+    check_coordinators(trial, GROUPS_TOPIC)
     apply_bad_setting(trial, "group.max.session.timeout.ms", "30000")
 
 
@@ -131,14 +131,14 @@ def _disable_consumer_protocol(trial: Trial) -> None:
     trial.start(Task("librdkafka", "produce", ("shop",), trial.topic))
     groups = name_for_each_coordinator(trial.topic)
     trial.start(Task("Java", "consume", groups, trial.topic, pause=1, settings={"group.protocol": "consumer"}))
-    _check_coordinators(trial, GROUPS_TOPIC)
+    check_coordinators(trial, GROUPS_TOPIC)
     apply_bad_setting(trial, "group.coordinator.rebalance.protocols", "classic")
 
 
 def _lower_transaction_timeout(trial: Trial) -> None:
     ids = name_for_each_coordinator(trial.topic)
     trial.start(Task("Java", "transact", ids, trial.topic, pause=0.5, lifetime=_JOB_SECONDS))
-    _check_coordinators(trial, TRANSACTIONS_TOPIC)
+    check_coordinators(trial, TRANSACTIONS_TOPIC)
     apply_bad_setting(trial, "transaction.max.timeout.ms", "30000")
 
 

@@ -44,6 +44,7 @@ class Task:
         burst: the records between two pauses, only for librdkafka.
         pause: the seconds between two records, bursts or offset commits.
         lifetime: the seconds after which a client is closed and a new one starts.
+        metadata: the text that a consumer commits with each offset, only for librdkafka.
         settings: client settings in addition to those in the User's Secret.
     """
 
@@ -56,6 +57,7 @@ class Task:
     burst: int = 1
     pause: float = 1 / 6
     lifetime: float = 86_400
+    metadata: str = ""
     user: str = "tester"
     listener: str = "outside"
     settings: Mapping[str, str] = field(default_factory=dict)

@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 
 _CLOSING_SECONDS: Final = 2.0
 _RETRY_SECONDS: Final = 2.0
@@ -59,14 +59,17 @@ class _Application:
                 errors = [message.error() for message in messages if message.error()]
                 for error in errors:
                     self._report_error(error)
-                if len(messages) > len(errors):
-                    self._commit(consumer)
+                if records := [message for message in messages if not message.error()]:
+                    self._commit(consumer, records)
         finally:
             consumer.close()
 
-    def _commit(self, consumer: Consumer) -> None:
+    def _commit(self, consumer: Consumer, records: list[Message]) -> None:
+        topic, metadata = self._task["topic"], self._task["metadata"]
+        ends = {record.partition(): record.offset() + 1 for record in records}
+        offsets = [TopicPartition(topic, partition, end, metadata) for partition, end in ends.items()]
         try:
-            partitions = consumer.commit(asynchronous=False)
+            partitions = consumer.commit(offsets=offsets, asynchronous=False)
         except KafkaException as error:  # a consumer continues after a commit that a rebalance has interrupted
             self._report_error(error.args[0])
             return
