@@ -65,6 +65,16 @@ async def reach_phase(world: World, phase: str, *, looks: int = 60, lives: int |
     raise AssertionError(f"not {phase}: {(await world.body(world.cluster))['status']}")
 
 
+async def restart_canary(world: World) -> None:
+    """Reconcile until the cluster has been sampled, and the first node has the change."""
+    for _ in range(20):
+        await reconcile_cluster(world)
+        world.now += timedelta(seconds=5)
+        if (await upgrade(world)).get("nodes"):
+            return
+    raise AssertionError(await upgrade(world))
+
+
 async def annotate(world: World, name: str, token: str) -> None:
     patch = {"metadata": {"annotations": {f"sluice.dev/{name}": token}}}
     await world.as_user.patch(API_VERSION, "MessagingCluster", world.namespace, "demo", patch)
@@ -77,7 +87,7 @@ async def test_a_new_version_is_tried_on_one_follower_and_reaches_the_other_node
     await settle_cluster(world)
     assert set((await images(world)).values()) == {"4.3.1"}
     await apply_cluster(world, upgrade=WATCHED)
-    for _ in range(14):
+    for _ in range(20):
         await reconcile_cluster(world)
         world.now += timedelta(seconds=5)
     assert await images(world) == {"0": "4.3.1", "1": "4.4.0", "2": "4.3.1"}, "0 is the active controller"
@@ -212,8 +222,10 @@ async def test_a_broker_that_is_added_after_a_failed_upgrade_does_not_run_the_fa
 async def test_a_canary_that_is_slower_than_the_other_nodes_is_rolled_back(world: World) -> None:
     await apply_cluster(world, upgrade=WATCHED)
     await settle_cluster(world)
-    world.probing.found = {0: WELL, 1: SLOW, 2: WELL}
+    world.probing.found = dict.fromkeys(range(3), WELL)
     await apply_cluster(world, config={"queued.max.requests": "400"}, upgrade=WATCHED)
+    await restart_canary(world)
+    world.probing.found = {0: WELL, 1: SLOW, 2: WELL}
     await reach_phase(world, "RolledBack")
     assert "latency on broker 1 was 500 ms; the limit is " in " ".join((await upgrade(world))["evidence"])
     assert world.nodes.ready_ids() == {0, 1, 2}
@@ -275,8 +287,7 @@ async def test_reverting_the_spec_during_an_upgrade_rolls_back_the_canary(world:
     await settle_cluster(world)
     pods = world.nodes.revisions()
     await apply_cluster(world, config={"queued.max.requests": "400"}, upgrade=WATCHED)
-    for _ in range(4):
-        await reconcile_cluster(world)
+    await restart_canary(world)
     assert (await upgrade(world))["phase"] == "Progressing"
     await apply_cluster(world, upgrade=WATCHED)
     await settle_cluster(world)
@@ -442,7 +453,8 @@ async def test_rolled_back_nodes_get_the_certificates_for_their_previous_adverti
     await apply_cluster(world, listeners=[outside], upgrade=WATCHED)
     await settle_cluster(world)
     before = {pod["metadata"]["name"]: pod["spec"]["volumes"] for pod in await world.list("Pod")}
-    world.probing.found = dict.fromkeys(range(3), WELL) | {1: SLOW}
     await apply_cluster(world, listeners=[{**outside, "advertisedHost": "192.0.2.2"}], upgrade=WATCHED)
+    await restart_canary(world)
+    world.probing.found = dict.fromkeys(range(3), WELL) | {1: SLOW}
     await reach_phase(world, "RolledBack")
     assert {pod["metadata"]["name"]: pod["spec"]["volumes"] for pod in await world.list("Pod")} == before

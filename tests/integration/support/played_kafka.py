@@ -155,6 +155,18 @@ class PlayedKafka:
 
     each_earliest_offset = each_latest_offset
 
+    async def partitions_by_leader(self, partitions: Any, topics: Any) -> dict[int, list[TopicPartition]]:
+        return {topics["orders"].partitions[0].leader: list(partitions)}
+
+    async def list_groups(self) -> dict[str, str]:
+        return {}
+
+    async def each_group_offsets(self, groups: Any) -> ResultsByKey[str, dict[TopicPartition, int]]:
+        return ResultsByKey({group: {} for group in groups})
+
+    async def each_coordinator(self, groups: Any) -> ResultsByKey[str, int]:
+        return ResultsByKey(dict.fromkeys(groups, min(self.ready())))
+
     async def describe_features(self) -> list[Feature]:
         return [Feature(name, level, highest) for name, (level, highest) in self.features.items()]
 

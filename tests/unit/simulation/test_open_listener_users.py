@@ -1,42 +1,21 @@
 """Stories of an open listener and its User, from their creation to the removal of both."""
 
-from contextlib import contextmanager
-
 import pytest
 
 from sluice.api.objects import Key
-from tests.simulation.simulation import Simulation
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
-from tests.simulation.subjects.own_cluster import OwnCluster
 from tests.unit.engine.world import refuse_writes
+from tests.unit.simulation.open_listener_cluster import (
+    PLAIN,
+    TLS,
+    cluster_with_open_listener,
+    read_listener,
+    wait_until,
+)
 
-ONE_NODE = 2
 LEGACY = Key("User", CLUSTER.namespace, "legacy")
-TLS = {"name": "tls", "port": 9093}
-PLAIN = {"name": "plain", "port": 9092, "tls": False, "authentication": "None", "user": "legacy"}
 POLICY = Key("NetworkPolicy", CLUSTER.namespace, "demo-nodes")
 SHOP = {"podSelector": {"matchLabels": {"app": "shop"}}}
-
-
-@contextmanager
-def cluster_with_open_listener(listener=PLAIN):
-    simulation = Simulation((OwnCluster,), ONE_NODE)
-    simulation.cluster.spec |= {"keys": {}, "listeners": [TLS, listener]}
-    with simulation:
-        wait_until(simulation, lambda: "unusedSince" in read_listener(simulation))
-        yield simulation
-
-
-def wait_until(simulation, condition):
-    for _ in range(60):
-        if condition():
-            return
-        simulation.wait(5)
-    raise AssertionError(simulation.notices)
-
-
-def read_listener(simulation):
-    return next(iter(simulation.get_status(CLUSTER).get("openListeners", ())), {})
 
 
 def apply_legacy(simulation):

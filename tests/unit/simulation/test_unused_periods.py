@@ -4,7 +4,7 @@ import pytest
 
 from tests.simulation.history import story
 from tests.simulation.subjects.cluster import CLUSTER
-from tests.unit.simulation.test_open_listener_users import cluster_with_open_listener, read_listener
+from tests.unit.simulation.open_listener_cluster import cluster_with_open_listener, read_listener
 
 HOUR, DAY = 3600, 86_400
 

@@ -9,11 +9,20 @@ from sluice.kafka.supervisors import SupervisorClient, SupervisorError
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.replicas.expired_stray_folders import has_folder_expired
 from tests.simulation.kafka.errors import CODES
-from tests.unit.engine.cluster.test_stray_folders import put_hold, reconcile, start_log_again
-from tests.unit.engine.cluster.test_stray_folders import world as world
+from tests.unit.engine.cluster.stray_world import (
+    make_stray_world,
+    put_hold,
+    reconcile,
+    start_log_again,
+)
 from tests.unit.engine.world import edit_replies
 
 HOUR_MS = 3_600_000
+
+
+@pytest.fixture
+def world():
+    return make_stray_world()
 
 
 def leave_last_copy(world, age_ms=HOUR_MS + 1, **changes):

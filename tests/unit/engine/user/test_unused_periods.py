@@ -1,11 +1,17 @@
 """Whether the operator's memory of an unused period counts, or its record in the status."""
 
+from datetime import timedelta
+
+from sluice.api.keys import UnusedPeriod
 from sluice.api.objects import Key
 from sluice.engine.user.unused_periods import UnusedPeriods
-from tests.unit.engine.world import World
-from tests.unit.plan.user.test_unused_period import period
+from tests.unit.engine.world import NOW, World
 
 USER = Key("User", "shop", "billing")
+
+
+def period(since, checked):
+    return UnusedPeriod(since=NOW + timedelta(minutes=since), checked_at=NOW + timedelta(minutes=checked))
 
 
 def test_the_later_check_counts_and_a_use_that_was_seen_is_never_forgotten():

@@ -13,7 +13,7 @@ from sluice.engine.cluster.upgrade.client_sampler import ClientSampler
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.cluster.upgrade import client_samples
 from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.cluster.upgrade.test_measurements import NODES, NodePages
+from tests.unit.engine.cluster.upgrade.node_pages import NODES, NodePages
 from tests.unit.engine.world import CLUSTER, World
 from tests.unit.plan.cluster.upgrade.played_clients import commits, ends
 
