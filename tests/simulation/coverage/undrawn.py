@@ -1,8 +1,6 @@
 """The fields on which no check of the simulation depends, each with the reason, and with the tests that have it."""
 
 UNDRAWN = {
-    "MessagingCluster.upgrade.analysis.clients.enabled": "No history has clients that a change refuses."
-    " tests/unit/plan/cluster/upgrade/test_steps.py has the switch.",
     "DeletedTopic.floors.earlierConsent": "It matters only if a class is lowered twice to the same `keep`, the second"
     " time after the Topic's deletion. tests/unit/simulation/test_minimum_retentions.py has that for a Topic's own.",
     "DeletedTopic.former.retention.lateRecords": "It is read only to repair drift while a restored Topic waits for a"

@@ -25,6 +25,9 @@ DEATHS = (None, None, None, 3, 8, 14, 25)
 NO_SOAKS = {"canary": {"soakSeconds": 0}, "soakSeconds": 0}
 PROMPTLY = 30
 """Seconds in which the operator takes a step that is due."""
+SAMPLING = 60
+"""The most seconds for which Sluice observes the clients before the first broker restarts."""
+SAMPLE_INTERVAL = 10
 _RACK_KEY = "example.com/rack"
 _PLACEMENTS = (
     *[({}, {})] * 10,
@@ -50,10 +53,17 @@ def has_no_racks(subject, **_):
 
 @dataclass
 class Restart:
-    """A node that Sluice has stopped while it served. ``back`` is when it served again."""
+    """A node that Sluice has stopped while it served.
+
+    Attributes:
+        back: when it served again.
+        leads: when it was also in sync, and led the partitions whose preferred leader it is.
+    """
 
     node: int
+    stopped: float
     back: float | None = None
+    leads: float | None = None
 
 
 class OperatedCluster(without_acts(ProductionCluster)):
@@ -63,6 +73,7 @@ class OperatedCluster(without_acts(ProductionCluster)):
         pools: by name. A pool without replicas is left out of the spec.
         lasting: the fields of the spec that outlast an episode; ``fields`` has those of the present episode.
         restarts: the restarts since the episode began.
+        followers_of_time: functions that are called before the operator reads, and before a timer changes anything.
     """
 
     make_nodes = OperatedNodes
@@ -79,7 +90,8 @@ class OperatedCluster(without_acts(ProductionCluster)):
         self.has_racks = bool(first)
         self.lasting = {"probe": {"enabled": False}} | chance.choice(({}, {}, {"version": "4.3.1"}))
         self.fields, self.restarts = {}, []
-        self.read_node = self.nodes.read_load
+        self.followers_of_time = [self._note_leaders]
+        self.read_node = self._read_node
         self._revisions = 0
 
     def prepare(self):
@@ -91,6 +103,7 @@ class OperatedCluster(without_acts(ProductionCluster)):
                 )
         self.nodes.on_stop.append(self._note_stop)
         self.nodes.on_change.append(self._note_return)
+        self.before_request.append(self.follow_time)
 
     def begin(self):
         self.apply()
@@ -107,6 +120,24 @@ class OperatedCluster(without_acts(ProductionCluster)):
         self._quiet_jumps = 0
         if self.simulation.apply(*CLUSTER, self.spec) is None:
             self.simulation.violate("a valid change is accepted", self.simulation.notices[-1].text)
+
+    # Time
+
+    def later(self, seconds, function):
+        def call():
+            self.follow_time()
+            function()
+            self._note_leaders()
+
+        return super().later(seconds, call)
+
+    def follow_time(self):
+        for follower in self.followers_of_time:
+            follower()
+
+    async def _read_node(self, address, is_broker, clock):
+        self.follow_time()
+        return await self.nodes.read_load(address, is_broker, clock)
 
     # Episodes
 
@@ -155,6 +186,9 @@ class OperatedCluster(without_acts(ProductionCluster)):
             ready = self.simulation.get_condition(CLUSTER)
             self.simulation.violate(promise, f"{details} ({ready.get('reason')}: {ready.get('message')})")
 
+    def list_events(self, since):
+        return [one for one in self.simulation.find_notices(CLUSTER, since) if one.source == "event"]
+
     def read_upgrade(self):
         return self.simulation.get_status(CLUSTER).get("upgrade", {})
 
@@ -165,6 +199,11 @@ class OperatedCluster(without_acts(ProductionCluster)):
         """The processes of a pool, by their ids."""
         running = (process for _, process in sorted(self.nodes.processes.items()))
         return [process for process in running if process.name.startswith(f"{CLUSTER.name}-{name}-")]
+
+    def list_candidates(self):
+        """The nodes that may be the canary of a change to all nodes: the controllers that aren't active."""
+        kafka = self.simulation.kafka
+        return [node for node in sorted(kafka.voters) if node != kafka.find_active_controller()]
 
     def is_operator_busy(self):
         return super().is_operator_busy() or self.simulation.probe.is_in_round
@@ -177,12 +216,21 @@ class OperatedCluster(without_acts(ProductionCluster)):
 
     def _note_stop(self, process):
         if processes.CURRENT.get() is not None and process.state is State.SERVING:
-            self.restarts.append(Restart(process.id))
+            self.restarts.append(Restart(process.id, self.simulation.now))
 
     def _note_return(self, process):
         for restart in self.restarts:
             if restart.node == process.id and restart.back is None and process.state is State.SERVING:
                 restart.back = self.simulation.now
+
+    def _note_leaders(self):
+        for restart in self.restarts:
+            if restart.back and not restart.leads and self._is_in_full_service(restart.node):
+                restart.leads = self.simulation.now
+
+    def _is_in_full_service(self, node):
+        partitions = self.simulation.kafka.list_partitions(node)
+        return all(node in one.isr and (one.leader == node or one.replicas[0] != node) for one in partitions)
 
     def _check_pools(self):
         kafka = self.simulation.kafka

@@ -1,10 +1,13 @@
-"""Nodes that start at once, unless their revision makes them slow. It also decides their load and latency."""
+"""Nodes that start at once, unless their revision makes them slow. It also decides their load, latency and refusals."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
+from typing import Any
 
 from sluice.observability.http_pages import FetchError
-from sluice.observability.node_metrics import LoadCounters
+from sluice.observability.node_metrics import parse_node_metrics
+from tests.simulation.subjects.operations.metrics_page import NodeCounters
+from tests.simulation.subjects.own_cluster.nodes import parse_properties
 from tests.simulation.subjects.production.machines import find_claim_name
 from tests.simulation.subjects.production.nodes import NAMESPACE, ProductionNodes
 from tests.simulation.subjects.production.pod_status import State
@@ -24,6 +27,9 @@ class Behavior:
         failing_writes: the number of writes that fail before the next one succeeds.
         first_start: the seconds that the first node with this revision needs to start.
         has_metrics: whether the operator can reach the port of the metrics.
+        catch_up: the seconds that a broker needs to get back in sync after a start.
+        refusal: the `Refusal` with which brokers meet clients, if any.
+        skew: the values of ``busy``, ``collecting`` and ``latency`` that are different on some nodes, by their ids.
     """
 
     busy: float = 0.1
@@ -32,6 +38,9 @@ class Behavior:
     failing_writes: int = 0
     first_start: float = 0
     has_metrics: bool = True
+    catch_up: float = 0
+    refusal: Any = None
+    skew: dict = field(default_factory=dict)
 
 
 def read_variable(process, name):
@@ -52,25 +61,53 @@ class OperatedNodes(ProductionNodes):
     def __init__(self, simulation, later):
         super().__init__(simulation, later)
         self.usual, self.behaviors = Behavior(), {}
+        self._counters, self._listeners = {}, {}
         self.on_change.append(self._update_features)
 
     def find_behavior(self, node):
         process = self.processes.get(node)
         return self.behaviors.get(process and read_variable(process, "KAFKA_JVM_OPTS"), self.usual)
 
+    def find_load(self, node):
+        behavior = self.find_behavior(node)
+        return replace(behavior, **behavior.skew.get(node, {}))
+
+    def find_counters(self, node):
+        started = self.processes[node].started
+        if node not in self._counters or self._counters[node].started != started:
+            self._counters[node] = NodeCounters(started)
+        return self._counters[node]
+
+    def list_listeners(self, node):
+        """The names of the listeners with which a broker has last started."""
+        return self._listeners.get(node, ())
+
+    def break_down(self, node):
+        """The container ends at each start, until the node gets another pod."""
+        process = self.processes[node]
+        self._end(process, _OUT_OF_MEMORY)
+        process.restarts += 3
+        self._enter(process, State.CRASHING)
+
     def crash(self, node):
         """The container ends once, and the kubelet starts it again."""
         self._end(self.processes[node], _OUT_OF_MEMORY)
         self._run(self.processes[node])
 
-    async def read_load(self, address, _is_broker, clock):
-        """A node's counters, which run from the start of its process."""
+    async def read_load(self, address, is_broker, clock):
+        """In place of the product's ``read_node``."""
         process = next((one for one in self.processes.values() if address.startswith(f"{one.host}:")), None)
         if process is None or process.state is not State.SERVING or not self.find_behavior(process.id).has_metrics:
             raise FetchError("no answer within 3 s")
-        behavior, now = self.find_behavior(process.id), clock().timestamp()
-        age = now - process.started
-        return LoadCounters(now, process.started, age * (1 - behavior.busy), age * behavior.collecting, offline=0)
+        counters, now = self.find_counters(process.id), clock().timestamp()
+        counters.count_load(self.find_load(process.id), now)
+        return parse_node_metrics(counters.write_page(self.list_listeners(process.id)), is_broker, now)
+
+    def _start_broker(self, process):
+        [name] = [one["configMap"]["name"] for one in process.pod["spec"]["volumes"] if one["name"] == "config"]
+        properties = parse_properties(self._server.peek("ConfigMap", NAMESPACE, name)["data"]["server.properties"])
+        self._listeners[process.id] = re.findall(r"([\w-]+)://", properties["listeners"])
+        super()._start_broker(process)
 
     def _update_features(self, process):
         """The first controller formats the cluster. Kafka supports the levels that all of its nodes support."""
@@ -90,4 +127,4 @@ class OperatedNodes(ProductionNodes):
         return seconds
 
     def _draw_catch_up_seconds(self, process):
-        return 0
+        return self.find_behavior(process.id).catch_up

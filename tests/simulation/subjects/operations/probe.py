@@ -86,7 +86,7 @@ class Probe(Subject):
             self._cluster.report("a probe that is turned off writes nothing", f"it writes through broker {broker}")
         self._writes[broker] += 1
         behavior = self._cluster.nodes.find_behavior(broker)
-        await asyncio.sleep(behavior.latency)
+        await asyncio.sleep(self._cluster.nodes.find_load(broker).latency)
         if behavior.failing_writes and self.simulation.kafka.is_serving(broker):
             behavior.failing_writes -= 1
             raise error_from_code(CODES["NOT_ENOUGH_REPLICAS"], f"probe of broker {broker}")

@@ -6,7 +6,7 @@ from zoneinfo import ZoneInfo
 
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.operations.cluster import DEATHS, NO_SOAKS, has_no_racks
+from tests.simulation.subjects.operations.cluster import DEATHS, NO_SOAKS, PROMPTLY, has_no_racks
 from tests.simulation.subjects.operations.nodes import METADATA_LEVELS, read_image
 
 _STEPS = (
@@ -79,13 +79,28 @@ class Upgrades(Subject):
         going_on = "an upgrade goes on as soon as no soak is left"
         for index, seconds in list(enumerate(soaks))[passed:]:
             cluster.expect(going_on, lambda index=index: len(restarts) > index and restarts[index].back)
+            self.await_leading(restarts[index], is_soaked=seconds > 0)
             if seconds:
-                cluster.pass_time(restarts[index].back + seconds - 3 - self.simulation.now, jumps=(70, _DAY))
+                self.await_reconciliation()
+                cluster.pass_time(restarts[index].leads + seconds - 3 - self.simulation.now, jumps=(70, _DAY))
                 is_soaking = len(restarts) == index + 1 and cluster.read_upgrade()["phase"] == "Progressing"
                 cluster.require("each soak lasts as long as the spec says", is_soaking, f"{soaks}, after {restarts}")
                 self._check_progress_metric()
         cluster.expect(going_on, lambda: cluster.read_upgrade()["phase"] == "Complete")
         cluster.require("an upgrade restarts each node once", len(restarts) == len(soaks), restarts)
+
+    def await_leading(self, restart, *, is_soaked=True):
+        """Wait until a node that is back has caught up, and, if a soak follows, until it leads again."""
+        cluster = self._cluster
+        if catch_up := cluster.nodes.find_behavior(restart.node).catch_up:
+            cluster.pass_time(restart.back + catch_up - self.simulation.now, jumps=(40,))
+        if is_soaked:
+            cluster.expect("an upgraded broker leads again", lambda: restart.leads, seconds=2 * PROMPTLY)
+
+    def await_reconciliation(self):
+        """Let the operator see that a soak can begin, before the clock jumps far."""
+        cluster, begun = self._cluster, self._cluster.begun
+        cluster.expect("an upgrade goes on as soon as no soak is left", lambda: cluster.finished > begun, jump=2)
 
     @action(6, finalize=("AfterSoak", "AfterSoak", "Manual"), death=DEATHS, when=_has_older_version)
     def upgrade_version(self, finalize, death):
