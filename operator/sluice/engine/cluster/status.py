@@ -333,9 +333,10 @@ class ClusterReport:
 
     def _describe_remaining(self) -> str:
         members = self.decided.view.members
-        is_rolling_back = any(member.rolling_back for member in members)
+        upgrade = self.decided.view.upgrade
+        is_rolling_back = upgrade is not None and upgrade.phase is UpgradePhase.ROLLING_BACK
         # The nodes that never got a failed change aren't current, and won't be restarted.
-        left = sum(member.rolling_back if is_rolling_back else not member.current for member in members)
+        left = sum(member.node.why_stale is not None if is_rolling_back else not member.current for member in members)
         if not left:
             return "all nodes have been restarted"
         return f"{left} of {format_count(len(members), 'node')} {is_or_are(left)} still to be restarted"

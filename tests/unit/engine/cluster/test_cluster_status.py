@@ -9,7 +9,10 @@ import pytest
 from sluice.api.containers import OWN_CONTAINER
 from sluice.api.node_requests import DRAIN_ANNOTATION
 from sluice.api.reasons import Reason
+from sluice.api.upgrade import UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.status import ClusterReport, build_cluster_status
+from sluice.engine.cluster.step_values import NodeDecision
+from sluice.plan.cluster.restart_gate import RestartWait
 from sluice.plan.problem import Problem
 from tests.unit.engine.cluster.clusters import DEMO
 from tests.unit.engine.cluster.zoned_nodes import apply_pools, make_pool, schedule_pod
@@ -61,6 +64,20 @@ async def test_disks_and_brokers_are_not_reported_while_kafka_does_not_answer(wo
     status = build_status(world, report)
     assert status.storage == []
     assert status.brokers is None
+
+
+@pytest.mark.parametrize(
+    ("stale", "start"), [({1}, "1 of 3 nodes is still to be restarted"), (set(), "all nodes have been restarted")]
+)
+async def test_a_rollback_counts_only_the_nodes_that_it_restarts(world, stale, start):
+    report = ClusterReport.before_kafka(await apply_pools(world, make_pool(3)))
+    members = [
+        replace(one, why_target="a change", node=replace(one.node, why_stale="back" if one.node.id in stale else None))
+        for one in report.decided.view.members
+    ]
+    upgrade = UpgradeStatus(phase=UpgradePhase.ROLLING_BACK, target="t", what="a change", started_at="")
+    view = replace(report.decided.view, members=members, upgrade=upgrade)
+    assert replace(report, decided=NodeDecision(RestartWait(["a pod"], False), view)).progress()[1].startswith(start)
 
 
 async def test_each_problem_starts_a_sentence(world):

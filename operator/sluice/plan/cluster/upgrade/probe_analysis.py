@@ -135,7 +135,7 @@ def assess_probe_failures(
         [
             (
                 f"the probe failed {format_occurrences(failing[broker].failures)} on broker {broker}; the limit is "
-                f"{policy.failure_limit}. The last error was: {failing[broker].last_failure}"
+                f"{policy.failure_limit}. The last error was: {failing[broker].last_failure.rstrip('.')}"
             )
             for broker in ill
         ],
