@@ -142,6 +142,8 @@ class Upgrades(Subject):
         simulation.start_operator()
 
         self._wait_for_window(opening, restarted=0)
+        cluster.expect("an upgraded broker leads again", lambda: restarts[0].leads)
+        self.await_reconciliation()
         cluster.pass_time(_WINDOW_MINUTES * 60 + 150, jumps=(70, 400))
         if crashes:
             cluster.pass_time(3 * _DAY, jumps=(6, 3 * _DAY))
