@@ -16,6 +16,8 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.observability.metrics import Labels
+from sluice.plan.cluster.upgrade.soak import is_soak_running
+from sluice.plan.cluster.upgrade.steps import SoakNodes
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replicas.leadership import Leadership, assess_leadership, may_move_leaders, spread_leaders
 
@@ -49,6 +51,8 @@ class LeaderBalancer:
             return False
         if decided.cold:
             return True
+        if isinstance(decided.step, SoakNodes) and not is_soak_running(decided.view.upgrade):
+            self._restored.pop(cluster.key, None)  # a soak waits for the leaders
         try:
             return not await self.restore(cluster, kafka.snapshot, ready, kafka.cordons.cordoned)
         except KafkaError as error:  # the cluster serves all the same

@@ -41,7 +41,7 @@ from sluice.plan.cluster.upgrade.client_samples import ClientSample
 from sluice.plan.cluster.upgrade.node_revisions import NodeRevisions, RevisionAssignment
 from sluice.plan.cluster.upgrade.observed_upgrade import ObservedUpgrade
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle, find_obstacle, list_possible_obstacles
-from sluice.plan.cluster.upgrade.soak import UpgradeNode, is_soak_due, soak_seconds, sort_upgraded
+from sluice.plan.cluster.upgrade.soak import UpgradeNode, is_soak_due, is_soak_running, soak_seconds, sort_upgraded
 from sluice.plan.cluster.upgrade.soak_analysis import explain_unchecked_clients
 from sluice.plan.cluster.upgrade.steps import RecordUpgrade, SampleBaseline
 from sluice.plan.maintenance_windows import RestartPermission, maintenance_permission
@@ -117,8 +117,7 @@ async def _find_awaited_leaders(cluster: Cluster, view: NodesView, kafka: KafkaV
     # If Kafka's state is known, the snapshot already has the topics, and sends no request.
     if kafka.state is None or kafka.snapshot is None or not may_move_leaders(cluster.spec.config):
         return set()
-    record = view.upgrade
-    if record is None or (record.soak and record.soak.since) or not is_soak_due(record, view.members, policy):
+    if is_soak_running(view.upgrade) or not is_soak_due(view.upgrade, view.members, policy):
         return set()
     return find_awaited_leaders((await kafka.snapshot.topics()).values())
 

@@ -30,7 +30,7 @@ from sluice.plan.cluster.restart_gate import KafkaState
 from sluice.plan.cluster.upgrade.load_analysis import LoadCounters, NodeLoads, measure_load
 from sluice.plan.cluster.upgrade.probe_analysis import MeasuredSince, SoakWindow, with_latest_failures
 from sluice.plan.cluster.upgrade.prometheus_analysis import FilledQuery, QueryResults, build_questions
-from sluice.plan.cluster.upgrade.soak import soak_seconds, soaking_since, sort_upgraded
+from sluice.plan.cluster.upgrade.soak import is_soak_running, soak_seconds, soaking_since, sort_upgraded
 
 ReadNode = Callable[[str, bool, Callable[[], datetime]], Awaitable[LoadCounters]]
 """As `sluice.observability.node_metrics.read_node`."""
@@ -87,7 +87,11 @@ class UpgradeWatches:
             None if measured is None else with_latest_failures(measured(since), measured(max(since, last_soak_start)))
         )
         ids = {member.node.id for member in upgraded}
-        loads, answers = await self.measure(cluster, observed.desired.nodes, ids, since, policy.analysis)
+        analysis = policy.analysis
+        if not is_soak_running(observed.view.upgrade):
+            # Measurements begin again with the soak, so a query before it would run twice within its interval.
+            analysis = analysis.model_copy(update={"prometheus": None})
+        loads, answers = await self.measure(cluster, observed.desired.nodes, ids, since, analysis)
         return SoakWindow(probes, kafka, loads, answers)
 
     async def measure(

@@ -138,6 +138,11 @@ def is_soak_due(record: UpgradeStatus | None, members: Sequence[UpgradeNode], po
     return is_open and soak_seconds(upgraded, members, policy) > 0
 
 
+def is_soak_running(record: UpgradeStatus | None) -> bool:
+    """Whether the clock of a soak is running, because all upgraded nodes serve clients."""
+    return record is not None and record.soak is not None and record.soak.since is not None
+
+
 def soaking_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode], policy: Upgrade) -> datetime | None:
     """The time from which measurements count in the running soak; None if no soak is running.
 
