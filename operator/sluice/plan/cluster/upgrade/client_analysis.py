@@ -26,7 +26,7 @@ from sluice.api.upgrade import UpgradeBaseline
 from sluice.plan.cluster.upgrade.baseline import recall_failure_rates, recall_steady_offsets
 from sluice.plan.cluster.upgrade.client_counters import FailureKind
 from sluice.plan.cluster.upgrade.client_refusals import ClientRefusal, find_refusals, measure_failure_rates
-from sluice.plan.cluster.upgrade.client_samples import ClientSample, WatchedOffset
+from sluice.plan.cluster.upgrade.client_samples import ClientSample, WatchedOffset, count_sampled_seconds, select_latest
 from sluice.plan.cluster.upgrade.client_silences import ClientSilence, describe_silences, find_silences, has_grown
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict
 from sluice.plan.text import format_count, join_some, name_items
@@ -69,8 +69,8 @@ def assess_clients(
         why = [f"{one}, after clients failed on {_name_brokers(upgraded)}" for one in describe_silences(remaining)]
     elif silences:
         why += describe_silences(silences)
-    elif served := _describe_served(samples, baseline, upgraded):
-        why.append(f"the clients of {_name_brokers(upgraded)} use {served}, among others")
+    elif served := _find_served(samples, baseline, upgraded):
+        why.append(f"the clients of {_name_brokers(upgraded)} use {_name_subjects(served)}, among others")
     return AnalysisVerdict(_weigh(refusals, silences), why)
 
 
@@ -104,12 +104,18 @@ def _describe_pass(
 ) -> list[str]:
     """Messages on the clients that have tested the upgraded brokers, and on the limits of that test."""
     brokers = _name_brokers(upgraded)
+    # A client that stopped early in the soak hasn't kept using a broker.
+    later = select_latest(samples, count_sampled_seconds(samples) / 2)
+    in_use = _find_served(later, baseline, upgraded)
+    stopped = _find_served(samples, baseline, upgraded) - in_use
     if baseline.steady_offsets is None:
         messages = [f"only the counters of {brokers} were checked, because Sluice couldn't read the clients' offsets"]
-    elif served := _describe_served(samples, baseline, upgraded):
-        messages = [f"clients kept using {served} on {brokers}"]
+    elif in_use:
+        messages = [f"clients kept using {_name_subjects(in_use)} on {brokers}"]
     else:
-        messages = [f"no client with steady traffic tested {brokers}"]
+        messages = [f"no client with steady traffic tested {brokers}" + (" to the end of the soak" if stopped else "")]
+    if stopped:
+        messages.append(f"the traffic of {_name_subjects(stopped)} stopped there during the soak")
     messages += [f"{one}, but Sluice saw no lasting refusal" for one in describe_silences(silences)]
     if unread:
         counters = f"the counters of {format_count(len(unread), 'broker')} on port 9404"
@@ -117,13 +123,18 @@ def _describe_pass(
     return messages
 
 
-def _describe_served(samples: Sequence[ClientSample], baseline: UpgradeBaseline, upgraded: Collection[int]) -> str:
-    """The steady topics and groups whose offsets grew on the upgraded brokers, in words; empty if there are none."""
-    subjects = {
+def _find_served(
+    samples: Sequence[ClientSample], baseline: UpgradeBaseline, upgraded: Collection[int]
+) -> set[tuple[str, str]]:
+    """The steady topics and groups whose offsets grew on the upgraded brokers, as in `WatchedOffset.subject`."""
+    return {
         offset.subject
         for offset in recall_steady_offsets(baseline)
         if _is_served_by(samples[-1], offset, upgraded) and has_grown(samples, offset)
     }
+
+
+def _name_subjects(subjects: Collection[tuple[str, str]]) -> str:
     by_noun = {noun: sorted(name for kind, name in subjects if kind == noun) for noun in ("topic", "group")}
     return " and ".join(name_items(noun, names) for noun, names in by_noun.items() if names)
 

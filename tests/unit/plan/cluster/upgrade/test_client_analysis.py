@@ -49,6 +49,14 @@ def test_a_pass_names_the_clients_that_tested_the_canary(clients):
     assert judge(clients) == (PASS, "clients kept using topic orders and group billing on broker 1")
 
 
+def test_a_pass_does_not_claim_that_a_client_which_stopped_early_kept_using_the_canary(clients):
+    stopped = "the traffic of group billing stopped there during the soak"
+    clients.stop(commits("billing", "orders"), CHANGE + 35)
+    assert judge(clients) == (PASS, f"clients kept using topic orders on broker 1; {stopped}")
+    clients.stop(ends("orders"), CHANGE + 35)
+    assert judge(clients)[1].startswith("no client with steady traffic tested broker 1 to the end of the soak; the")
+
+
 def test_an_idle_cluster_passes_and_says_that_no_client_tested_the_canary(clients):
     clients.stop(ends("orders"), 0)
     assert judge(clients) == (PASS, "no client with steady traffic tested broker 1")
