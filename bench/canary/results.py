@@ -108,12 +108,12 @@ class Results:
         """One row for each case."""
         table = Table("case", "result", "Sluice", "stops", "outages", "lost", "problems")
         for name, entry in self._read_cases().items():
-            actions = [action for action in ("paused", "rolled_back") if entry[action]]
+            actions = ["paused"] * entry["paused"] + [upgrade.get("phase", "") for upgrade in entry["upgrades"]]
             spans = [measure_span([outage]) for outage in _read_outages(entry)]
             table.add_row(
                 name,
                 entry["result"],
-                ", ".join(actions).replace("_", " "),
+                ", ".join(actions),
                 str(len(entry["stops"])),
                 ", ".join("no end" if span is None else f"{span:.0f} s" for span in spans),
                 "unknown" if entry["lost"] is None else f"{entry['lost']} of {entry['acknowledged']:,}",

@@ -25,8 +25,8 @@ _INTO_SOAK_SECONDS: Final = 5
 _UPGRADE_SECONDS: Final = 600
 _FAULT_SECONDS: Final = 180
 """Longer than Kafka needs to shrink an ISR, plus the two minutes after which Sluice stops a sick leader."""
-_STARVED_CORES: Final = 0.02
-"""Less than a broker needs for this load. With half as much, the brokers stop responding altogether."""
+_STARVED_CORES: Final = (0.015, 0.01)
+"""With the first limit, a broker only just copes with the load. With the second, it hardly responds."""
 _LISTENER_IN_USE: Final = "legacy"
 
 
@@ -219,11 +219,15 @@ def _freeze_and_starve(trial: Trial) -> None:
     if trial.findings.facts["smallest_isr_frozen"] == 3:
         raise RuntimeError("the frozen broker remained in sync")
     _expect_recovery(trial)
-    with limit_cpu(trial.observer.pods.values(), _STARVED_CORES):
-        trial.note(f"each broker is limited to {_STARVED_CORES:.0%} of a core")
-        observe_fault("starved")
+    earlier_outages = len(trial.list_outages())
+    for cores in _STARVED_CORES:
+        with limit_cpu(trial.observer.pods.values(), cores):
+            trial.note(f"each broker is limited to {cores:.1%} of a core")
+            observe_fault(f"with_{cores * 1000:.0f}_millicores")
     trial.note("the limits are lifted")
     _expect_recovery(trial)
+    if len(trial.list_outages()) == earlier_outages:
+        raise RuntimeError("no client noticed that the brokers were starved")
 
 
 HARMLESS: Final = (
@@ -245,7 +249,7 @@ HARMLESS: Final = (
         "harmless-8",
         "Without an upgrade, a follower is frozen, and then all brokers are starved of CPU",
         _freeze_and_starve,
-        minutes=8,
+        minutes=11,
         own_cluster=True,
     ),
 )

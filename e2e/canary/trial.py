@@ -17,7 +17,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from e2e.canary.clients import PARTITIONS, Client, Task
 from e2e.canary.observer import Observer
-from e2e.canary.outages import STALL_SECONDS, Outage, find_outages
+from e2e.canary.outages import Outage, find_outages
 from e2e.support import kafka, objects
 from e2e.support.cluster import KafkaCluster
 from e2e.support.kubectl import Body, Kubectl, condition, is_ready
@@ -66,6 +66,7 @@ class Findings:
     Attributes:
         problems: the ways in which Sluice failed the case.
         not_measured: the reason why the case shows nothing about Sluice, such as a client that never worked.
+        rolled_back: whether any rollback ran. After a pause, the case starts one itself by restoring the spec.
         asked_stops: the number of broker restarts that the case's changes need.
         outages: only for clients that write steadily.
         facts: measurements that only this case has.
@@ -227,10 +228,6 @@ class Trial:
         if steady and works:
             self._steady += clients
         return clients
-
-    def is_refused(self) -> bool:
-        """Whether a stream of a steady client is stalled now."""
-        return not all(_works_since(one, time.time() - STALL_SECONDS) for one in self._steady if not one.is_stopped)
 
     def expect_writes(self) -> None:
         """Wait until each stream of the steady clients is acknowledged again."""
