@@ -27,6 +27,7 @@ def read_section(name: str) -> str:
         "applications",
         "contracts",
         "failover",
+        "canary",
         "balance",
         "objects",
         "chaos",
