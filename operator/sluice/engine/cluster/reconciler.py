@@ -184,6 +184,7 @@ class ClusterReconciler:
                 await self._data.finalize(cluster)
                 return Outcome()
             if cluster.paused:
+                self._sampler.drop_samples(key)
                 await self._data.pause(cluster)
                 return Outcome()
             # A cached cluster whose deletion was missed would create nodes without an owner.

@@ -10,7 +10,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from sluice.api.objects import Key
 from sluice.api.replay_rewind import RESERVED_GROUPS
@@ -28,16 +28,23 @@ from sluice.plan.cluster.upgrade.load_analysis import LoadCounters
 from sluice.plan.kafka_types import TopicPartition
 
 _OUTDATED_SECONDS: Final = 300
-"""After such a gap, as while the restart gate was closed, the sampling before the canary begins again."""
+"""If no sample was needed for so long, as while the restart gate was closed, the sampling begins again."""
 _READ_SECONDS: Final = 8
 """The time for reading the offsets. A broker that hangs must not hold up the reconciliation that would roll it back."""
+
+
+class _SampledPeriod(NamedTuple):
+    """A soak, or the time before an upgrade's canary. ``since`` is the start of the soak or of the upgrade."""
+
+    since: str
+    is_soak: bool
 
 
 @dataclass
 class _SampleSeries:
     """The samples of one period. ``offsets`` are those that they contain; None until they are chosen."""
 
-    period: str
+    period: _SampledPeriod
     offsets: Collection[WatchedOffset] | None
     samples: Sequence[ClientSample] = field(default=())
 
@@ -54,18 +61,21 @@ class ClientSampler:
         """Release a cluster's samples, because its upgrade doesn't need them any more."""
         self._series.pop(key, None)
 
+    def drop_outdated_baseline(self, key: Key) -> None:
+        """Release the samples from before the canary if their sampling has been interrupted for minutes."""
+        series = self._series.get(key)
+        if series is None or series.period.is_soak or not series.samples:
+            return
+        if self._context.clock().timestamp() - series.samples[-1].at > _OUTDATED_SECONDS:
+            self.drop_samples(key)
+
     async def sample_baseline(
         self, key: Key, nodes: Sequence[Node], snapshot: KafkaSnapshot, upgrade: str, client_seconds: int
     ) -> Sequence[ClientSample]:
         """The samples before the canary of the ``upgrade`` restarts. If ``client_seconds`` is 0, only of the nodes."""
-        period = f"before {upgrade}"
+        period = _SampledPeriod(upgrade, is_soak=False)
         series = self._series.get(key)
-        now = self._context.clock().timestamp()
-        if (
-            series is None
-            or series.period != period
-            or any(now - s.at > _OUTDATED_SECONDS for s in series.samples[-1:])
-        ):
+        if series is None or series.period != period:
             series = self._series[key] = _SampleSeries(period, None if client_seconds else ())
         return await self._add_sample(series, nodes, snapshot, client_seconds)
 
@@ -79,7 +89,7 @@ class ClientSampler:
         seconds: int,
     ) -> Sequence[ClientSample]:
         """The samples of ``offsets`` in the soak of ``seconds`` whose clock runs ``since`` that time."""
-        period = f"soak {since}"
+        period = _SampledPeriod(since, is_soak=True)
         series = self._series.get(key)
         if series is None or series.period != period:
             series = self._series[key] = _SampleSeries(period, offsets)

@@ -105,7 +105,11 @@ async def decide_upgrade_step(
             cluster.key, observed.desired.nodes, kafka.snapshot, view.upgrade.started_at, step.client_seconds
         )
         step = steps.plan_upgrade_step(view.upgrade, replace(upgrade, samples=samples), policy, context.clock())
-    if not node_revisions.is_upgrading(view.upgrade):
+        if not isinstance(step, SampleBaseline):
+            sampler.drop_samples(cluster.key)
+    elif node_revisions.is_upgrading(view.upgrade):
+        sampler.drop_outdated_baseline(cluster.key)
+    else:
         sampler.drop_samples(cluster.key)
     if isinstance(step, RecordUpgrade):
         view = replace(view, upgrade=step.status)

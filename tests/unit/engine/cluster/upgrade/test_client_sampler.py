@@ -63,9 +63,13 @@ async def test_samples_are_ten_seconds_apart_and_one_is_taken_at_the_end_of_the_
     assert [sample.at - samples[0].at for sample in samples] == [0, 11, 22, 33, 44, 55, 60]
 
 
-async def test_sampling_begins_again_after_a_long_gap(world, sampler):
+async def test_sampling_begins_again_after_a_long_interruption_but_not_after_a_slow_reconciliation(world, sampler):
     await sample_baseline(world, sampler)
-    assert len(await sample_baseline(world, sampler, later=600)) == 1
+    assert len(await sample_baseline(world, sampler, later=600)) == 2
+    for interruption, samples in ((60, 3), (600, 1)):
+        world.now += timedelta(seconds=interruption)
+        sampler.drop_outdated_baseline(CLUSTER)
+        assert len(await sample_baseline(world, sampler)) == samples
 
 
 async def test_no_offsets_are_read_if_only_the_load_is_needed(world, sampler):
