@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -60,10 +61,15 @@ async def wait_until_protected(regions: Regions, recovery: Recovery) -> None:
     async def are_created() -> bool:
         return topics <= await _list_topics(regions.standby)
 
+    await regions.wait(are_created, "the standby has all topics")
+    created_at = datetime.now(UTC)
+
     def is_possible(status: Body) -> bool:
+        # The operator creates a topic before it writes the status, so an older status doesn't list the topic's fill.
+        if "completeUntil" not in status or datetime.fromisoformat(status["completeUntil"]) < created_at:
+            return False
         return not (status.get("filling") or status.get("switchoverBlockers") or status.get("failoverBlockers"))
 
-    await regions.wait(are_created, "the standby has all topics")
     await regions.wait_for_standby(is_possible, "nothing blocks a promotion")
 
 
