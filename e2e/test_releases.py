@@ -32,10 +32,10 @@ from confluent_kafka.admin import (
 from e2e.support import archives, kafka, objects
 from e2e.support.checker import by_partition, check
 from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import SYSTEM_NAMESPACE, Environment, load_command, run
+from e2e.support.environment import SYSTEM_NAMESPACE, Environment, run
 from e2e.support.kubectl import SCRIPTS, Body, Kubectl, condition
 from e2e.support.object_store import DeployedS3
-from e2e.support.releases import FIRST, FOURTH, PREVIOUS, SECOND, THIRD, Release, is_known, release
+from e2e.support.releases import FIRST, FOURTH, PREVIOUS, SECOND, THIRD, Release, load_release
 from e2e.support.replays import completed, copied, workers
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice import __version__
@@ -62,15 +62,6 @@ KINDS: Final = {
 EVERYTHING: Final = AclBindingFilter(
     ResourceType.ANY, None, ResourcePatternType.ANY, None, None, AclOperation.ANY, AclPermissionType.ANY
 )
-
-
-def load_release(commit: str) -> Release:
-    """Build a release's images, and load them onto the Kubernetes nodes."""
-    if not is_known(commit):
-        pytest.skip(f"this checkout doesn't have commit {commit}: git fetch --unshallow")
-    built = release(commit)
-    run(load_command(*built.archives))
-    return built
 
 
 @pytest.fixture(scope="module")

@@ -156,6 +156,9 @@ SUITES: Final = (
                 *_scenarios("test_upgrade.py"),
             ),
             "canary": _scenarios("test_canary.py"),
+            "old-brokers": _scenarios(
+                "test_canary.py::test_a_refused_producer_is_noticed_on_the_broker_image_of_the_first_releases"
+            ),
             # One fixture builds the images of the first three releases.
             "releases": _scenarios("test_releases.py"),
             "standby": _scenarios(
@@ -269,6 +272,7 @@ SKIPS: Final = {
         "tests/unit/engine/restore/test_after_early_full_copies.py",
         "tests/unit/releases/",
         "tests/unit/worker/archiver/test_early_full_copies.py",
+        "e2e/test_canary.py::test_a_refused_producer_is_noticed_on_the_broker_image_of_the_first_releases",
         "e2e/test_releases.py",
     ),
     "on another Kubernetes than the embedded one": _scenarios(

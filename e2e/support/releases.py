@@ -13,7 +13,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from e2e.support.environment import ROOT, run
+import pytest
+
+from e2e.support.environment import ROOT, load_command, run
 from hack.cache import cached_folder
 
 FIRST: Final = "e05a022"
@@ -71,8 +73,16 @@ class Release:
     @property
     def archives(self) -> list[Path]:
         """The files of the images."""
-        built = json.loads((self.folder / _IMAGES / "images.json").read_text())
-        return [self.folder / line["archive"] for line in built]
+        return [self.folder / image["archive"] for image in self._list_images()]
+
+    @property
+    def broker_image(self) -> str:
+        """The name of the brokers' image."""
+        [name] = [image["name"] for image in self._list_images() if "/broker:" in image["name"]]
+        return name
+
+    def _list_images(self) -> list[dict[str, str]]:
+        return list(json.loads((self.folder / _IMAGES / "images.json").read_text()))
 
 
 def is_known(commit: str) -> bool:
@@ -86,6 +96,15 @@ def release(commit: str) -> Release:
     version = _VERSIONS[commit]
     folder = cached_folder(f"release-{commit}", version, partial(_build, commit))
     return Release(folder, version)
+
+
+def load_release(commit: str) -> Release:
+    """Build a release's images, and load them onto the Kubernetes nodes."""
+    if not is_known(commit):
+        pytest.skip(f"this checkout doesn't have commit {commit}: git fetch --unshallow")
+    built = release(commit)
+    run(load_command(*built.archives))
+    return built
 
 
 def _build(commit: str, target: Path) -> None:
