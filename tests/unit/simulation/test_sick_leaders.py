@@ -45,7 +45,7 @@ def test_sluice_restarts_a_sick_leader_once_wherever_it_dies(seed, death):
 def test_a_broker_that_relapses_stays_stopped_until_it_is_wanted(seed, end):
     with story("sickness", seed) as simulation:
         simulation.sick.relapse(broker=1, death=None, end=end)
-        assert len(simulation.stops.unasked) == 2
+        assert len(simulation.stops.automatic) == 2
 
 
 def test_a_stopped_broker_that_somebody_else_starts_is_not_stopped_again():

@@ -218,12 +218,12 @@ class SickLeaders(Subject):
 
     def await_unasked_stop(self, node, death=None):
         """An operator that dies watches the leader for two minutes again."""
-        count = len(self._stops.unasked)
+        count = len(self._stops.automatic)
         self._cluster.run_for(100)
         self.simulation.operator.writes_left = death
         seconds = _PATIENCE_SECONDS * (1 if death is None else 2) - 100
         promise = "Sluice stops a sick leader if the spec allows it"
-        self._cluster.expect(promise, lambda: [one.node for one in self._stops.unasked[count:]] == [node], seconds)
+        self._cluster.expect(promise, lambda: [one.node for one in self._stops.automatic[count:]] == [node], seconds)
 
     def request_restart(self, node):
         process = self._cluster.nodes.processes.get(node)

@@ -32,7 +32,7 @@ class Stops(Subject):
         self._cluster, self._kafka = simulation.cluster, simulation.kafka
         self.is_wanted = lambda _: False
         self.is_evicting = False
-        self.all, self.unasked = [], []
+        self.all, self.automatic = [], []
         self._alone_since = {}
 
     def prepare(self):
@@ -96,7 +96,7 @@ class Stops(Subject):
             report("Sluice stops only the one leader that is sick", f"{stop}, with {self._kafka.refusing_leaders}")
         if stop.time - self._alone_since.get(stop.node, stop.time) < _PATIENCE_SECONDS:
             report("Sluice stops a leader only after two minutes of sickness", stop)
-        recent = [one for one in self.unasked if stop.time - one.time < _HOUR]
+        recent = [one for one in self.automatic if stop.time - one.time < _HOUR]
         if len(recent) > 1 or any(one.node != stop.node for one in recent):
             report("in an hour, Sluice stops only one broker unasked, and at most twice", [*recent, stop])
-        self.unasked.append(stop)
+        self.automatic.append(stop)

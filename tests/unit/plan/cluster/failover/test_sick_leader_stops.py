@@ -69,7 +69,7 @@ ALONE = partition("123", "1", "23", "orders")
 KAFKA = state(ALONE)
 
 
-def unasked(
+def plan_automatic_stop(
     sick: NodeState = SICK,
     others: Sequence[NodeState] = OTHERS,
     kafka: KafkaState | None = KAFKA,
@@ -86,13 +86,13 @@ def list_allowed(kafka: KafkaState, sick: NodeState = SICK, others: Sequence[Nod
         "rollback": isinstance(rollback, RestartNode),
         "request": isinstance(plan_requested_restart(sick, "asked", nodes, kafka), RestartNode),
         "eviction": sick.id in plan_budget(NO_EVICTIONS, nodes, kafka).unprotected,
-        "unasked": isinstance(unasked(sick, others, kafka), StopSickLeader),
+        "automatic": isinstance(plan_automatic_stop(sick, others, kafka), StopSickLeader),
     }
     return {name for name, is_allowed in allowed.items() if is_allowed}
 
 
 def test_a_sick_leader_with_an_eligible_successor_may_stop() -> None:
-    assert list_allowed(KAFKA) == {"rollback", "request", "eviction", "unasked"}
+    assert list_allowed(KAFKA) == {"rollback", "request", "eviction", "automatic"}
     assert plan_budget(NO_EVICTIONS, [SICK, *OTHERS], KAFKA) == EvictionBudget(unprotected=ids("1"))
 
 
@@ -112,7 +112,7 @@ def test_nothing_stops_a_sick_leader_that_the_cluster_needs(kafka: KafkaState) -
 
 
 def test_its_own_partition_that_has_lost_only_one_follower_does_not_keep_a_sick_leader() -> None:
-    assert list_allowed(state(ALONE, partition("123", "12"))) == {"rollback", "request", "eviction", "unasked"}
+    assert list_allowed(state(ALONE, partition("123", "12"))) == {"rollback", "request", "eviction", "automatic"}
 
 
 def test_nothing_stops_a_leader_that_is_alone_but_not_sick_or_would_lose_its_volume() -> None:
@@ -123,7 +123,7 @@ def test_nothing_stops_a_leader_that_is_alone_but_not_sick_or_would_lose_its_vol
 def test_a_sick_leader_waits_for_a_node_that_is_down_only_until_kafka_knows() -> None:
     others = [node(2), node(3), replace(node(4), health=NodeHealth.STUCK)]
     assert not list_allowed(KAFKA, others=others)
-    assert list_allowed(state(ALONE, serving="123"), others=others) == {"rollback", "request", "eviction", "unasked"}
+    assert list_allowed(state(ALONE, serving="123"), others=others) == {"rollback", "request", "eviction", "automatic"}
 
 
 def test_an_ordinary_rolling_restart_waits_for_a_sick_leader() -> None:
@@ -151,15 +151,21 @@ def test_only_a_person_may_interrupt_a_partition_or_a_quorum_without_a_spare() -
     "step",
     [
         pytest.param(plan_unasked_stop(SickLeaderPolicy.ALERT, [SICK, *OTHERS], KAFKA, (), {1: ago(3)}, NOW), id="off"),
-        pytest.param(unasked(replace(SICK, sick_since=ago(1.9))), id="too soon"),
-        pytest.param(unasked(watched=1.9), id="a new operator"),
-        pytest.param(unasked(kafka=None), id="no answer"),
-        pytest.param(unasked(others=[node(2), node(3), replace(node(4), sick_since=NOW)]), id="two are sick"),
-        pytest.param(unasked(stops=[stop(2, 59)]), id="the symptom has moved"),
-        pytest.param(unasked(stops=[stop(1, 59), stop(1, 30)]), id="a third stop"),
-        pytest.param(unasked(stops=[stop(4, 600, kept=True)]), id="another broker is kept stopped"),
-        pytest.param(unasked(replace(SICK, leaving=True), stops=[stop(1, 9)]), id="a leaving broker relapses"),
-        pytest.param(unasked(replace(SICK, present_lacks="a Secret is missing")), id="it wouldn't come back"),
+        pytest.param(plan_automatic_stop(replace(SICK, sick_since=ago(1.9))), id="too soon"),
+        pytest.param(plan_automatic_stop(watched=1.9), id="a new operator"),
+        pytest.param(plan_automatic_stop(kafka=None), id="no answer"),
+        pytest.param(
+            plan_automatic_stop(others=[node(2), node(3), replace(node(4), sick_since=NOW)]), id="two are sick"
+        ),
+        pytest.param(plan_automatic_stop(stops=[stop(2, 59)]), id="the symptom has moved"),
+        pytest.param(plan_automatic_stop(stops=[stop(1, 59), stop(1, 30)]), id="a third stop"),
+        pytest.param(plan_automatic_stop(stops=[stop(4, 600, kept=True)]), id="another broker is kept stopped"),
+        pytest.param(
+            plan_automatic_stop(replace(SICK, leaving=True), stops=[stop(1, 9)]), id="a leaving broker relapses"
+        ),
+        pytest.param(
+            plan_automatic_stop(replace(SICK, present_lacks="a Secret is missing")), id="it wouldn't come back"
+        ),
     ],
 )
 def test_sluice_only_alerts(step: StopSickLeader | LeaveSickLeader) -> None:
@@ -171,7 +177,7 @@ def test_sluice_only_alerts(step: StopSickLeader | LeaveSickLeader) -> None:
     [([], False), ([stop(1, 9)], True), ([stop(1, 61)], True), ([stop(1, 63)], False), ([stop(2, 61)], False)],
 )
 def test_only_a_relapse_within_an_hour_keeps_a_broker_stopped(stops: list[SickLeaderStop], keeps_stopped: bool) -> None:
-    assert unasked(stops=stops) == StopSickLeader(SICK, keeps_stopped)
+    assert plan_automatic_stop(stops=stops) == StopSickLeader(SICK, keeps_stopped)
 
 
 def test_a_recorded_stop_counts_only_if_it_has_happened_and_lasts_only_while_the_node_is_scaled_down() -> None:

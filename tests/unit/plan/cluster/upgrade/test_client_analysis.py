@@ -39,34 +39,36 @@ def measure_before(sample, seconds=60):
     return baseline.add_samples(None, samples, [fleet.member(node) for node in fleet.nodes], 60, BEGIN)
 
 
-def judge(clients, *, seconds=60, every=10, before=None, sample=None):
+def assess_canary(clients, *, seconds=60, every=10, before=None, sample=None):
     samples = [(sample or clients.sample)(at) for at in range(CHANGE + 30, CHANGE + 31 + seconds, every)]
     verdict = assess_clients(samples, before or measure_before(sample or clients.sample), {1}, {0, 2})
     return verdict.result, "; ".join(verdict.why)
 
 
 def test_a_pass_names_the_clients_that_tested_the_canary(clients):
-    assert judge(clients) == (PASS, "clients kept using topic orders and group billing on broker 1")
+    assert assess_canary(clients) == (PASS, "clients kept using topic orders and group billing on broker 1")
 
 
 def test_a_pass_does_not_claim_that_a_client_which_stopped_early_kept_using_the_canary(clients):
     stopped = "the traffic of group billing stopped there during the soak"
     clients.stop(commits("billing", "orders"), CHANGE + 35)
-    assert judge(clients) == (PASS, f"clients kept using topic orders on broker 1; {stopped}")
+    assert assess_canary(clients) == (PASS, f"clients kept using topic orders on broker 1; {stopped}")
     clients.stop(ends("orders"), CHANGE + 35)
-    assert judge(clients)[1].startswith("no client with steady traffic tested broker 1 to the end of the soak; the")
+    assert assess_canary(clients)[1].startswith(
+        "no client with steady traffic tested broker 1 to the end of the soak; the"
+    )
 
 
 def test_an_idle_cluster_passes_and_says_that_no_client_tested_the_canary(clients):
     clients.stop(ends("orders"), 0)
-    assert judge(clients) == (PASS, "no client with steady traffic tested broker 1")
+    assert assess_canary(clients) == (PASS, "no client with steady traffic tested broker 1")
 
 
 @pytest.mark.parametrize("silent", [ends("orders", 1), ends("orders"), ends("orders", 2)])
 def test_a_refusal_with_any_silence_fails(clients, silent):
     clients.fail(1, CLOSED, CHANGE)
     clients.stop(silent, CHANGE)
-    result, why = judge(clients)
+    result, why = assess_canary(clients)
     assert result is ROLL_BACK
     assert "60 closed connections on listener tls in 60 s; records have stopped arriving in topic orders" in why
     assert "billing" not in why, "no records wait for the group"
@@ -76,7 +78,7 @@ def test_a_refusal_with_a_silent_group_fails_and_names_the_group(clients):
     clients.fail(1, LOGINS, CHANGE)
     clients.fail(1, CLOSED, CHANGE)
     clients.stop(commits("billing", "orders"), CHANGE)
-    result, why = judge(clients)
+    result, why = assess_canary(clients)
     assert result is ROLL_BACK
     assert "failed logins" in why
     assert "closed" not in why
@@ -88,7 +90,7 @@ def test_a_refusal_with_a_silent_group_fails_and_names_the_group(clients):
 )
 def test_a_refusal_alone_is_weighed_by_its_kind(clients, failure, result):
     clients.fail(1, failure, CHANGE)
-    found, why = judge(clients)
+    found, why = assess_canary(clients)
     assert found is result
     assert f"{failure.error}" in why
     assert "on listener tls in" in why
@@ -99,52 +101,52 @@ def test_a_refusal_alone_is_weighed_by_its_kind(clients, failure, result):
 @pytest.mark.parametrize("every", [10, 12, 15])
 def test_a_client_that_tries_only_every_fifteen_seconds_is_noticed(clients, first, every):
     clients.fail(1, TOO_LARGE, CHANGE + first, every=15)
-    assert judge(clients, every=every)[0] is ROLL_BACK
+    assert assess_canary(clients, every=every)[0] is ROLL_BACK
 
 
 @pytest.mark.parametrize(("since", "until"), [(0, 50), (0, 65), (55, 200), (50, 70)])
 def test_failures_in_a_part_of_the_soak_are_no_refusal(clients, since, until):
     clients.fail(1, TOO_LARGE, CHANGE + since, CHANGE + until)
-    assert judge(clients)[0] is PASS
+    assert assess_canary(clients)[0] is PASS
 
 
 def test_two_failures_are_no_refusal_even_if_few_samples_show_them_throughout(clients):
     clients.fail(1, TOO_LARGE, CHANGE + 10, every=30)
-    assert judge(clients, every=30)[0] is PASS
+    assert assess_canary(clients, every=30)[0] is PASS
 
 
 def test_failures_that_the_canary_had_before_are_no_refusal_until_they_are_far_more(clients):
     clients.fail(1, LOGINS, 0)
     clients.fail(1, LOGINS, CHANGE)
-    assert judge(clients)[0] is PASS
+    assert assess_canary(clients)[0] is PASS
     clients.fail(1, LOGINS, CHANGE, every=0.5)
-    assert judge(clients)[0] is PAUSE_UNTIL_DEADLINE
+    assert assess_canary(clients)[0] is PAUSE_UNTIL_DEADLINE
 
 
 def test_failures_that_begin_on_all_brokers_are_no_refusal(clients):
     for broker in range(3):
         clients.fail(broker, TOO_LARGE, CHANGE)
-    assert judge(clients)[0] is PASS
+    assert assess_canary(clients)[0] is PASS
 
 
 def test_a_failing_client_that_moves_to_the_canary_is_no_refusal(clients):
     clients.fail(0, TOO_LARGE, 0, CHANGE)
     clients.fail(1, TOO_LARGE, CHANGE)
-    assert judge(clients)[0] is PASS
+    assert assess_canary(clients)[0] is PASS
 
 
 def test_failures_that_move_between_unchanged_brokers_do_not_hide_a_refusal(clients):
     clients.fail(0, TOO_LARGE, 0, CHANGE, every=2)
     clients.fail(2, TOO_LARGE, CHANGE, every=2)
     clients.fail(1, TOO_LARGE, CHANGE)
-    assert judge(clients)[0] is ROLL_BACK
+    assert assess_canary(clients)[0] is ROLL_BACK
 
 
 def test_rare_failures_are_known_although_an_idle_cluster_is_sampled_briefly(clients):
     clients.stop(ends("orders"), 0)
     clients.fail(1, LOGINS, 0, every=15)
     assert clients.sample(CHANGE - 10).nodes[1].clients == clients.sample(CHANGE).nodes[1].clients
-    assert judge(clients, before=measure_before(clients.sample, 10))[0] is PASS
+    assert assess_canary(clients, before=measure_before(clients.sample, 10))[0] is PASS
 
 
 @pytest.mark.parametrize(("created_per_second", "result"), [(0, PAUSE), (6, PASS)])
@@ -154,7 +156,7 @@ def test_accepted_connections_are_a_refusal_only_if_they_are_never_created(clien
         counters = ClientCounters({}, {"tls": created_per_second * at}, {"tls": 7 if at > CHANGE else 0})
         return replace(plain, nodes={**plain.nodes, 1: replace(plain.nodes[1], clients=counters)})
 
-    assert judge(clients, sample=sample)[0] is result
+    assert assess_canary(clients, sample=sample)[0] is result
 
 
 def test_the_counters_of_a_restarted_broker_are_not_compared_with_those_of_its_previous_process(clients):
@@ -169,13 +171,13 @@ def test_the_counters_of_a_restarted_broker_are_not_compared_with_those_of_its_p
         restarted = {id_: replace(plain.nodes[id_], started=CHANGE + 55, clients=counters) for id_ in (0, 2)}
         return replace(plain, nodes={**plain.nodes, **restarted})
 
-    assert judge(clients, sample=sample)[0] is PASS
+    assert assess_canary(clients, sample=sample)[0] is PASS
 
 
 @pytest.mark.parametrize("silent", [ends("orders", 1), commits("billing", "orders", 1)])
 def test_silence_on_the_canary_alone_pauses_until_the_deadline(clients, silent):
     clients.stop(silent, CHANGE)
-    result, why = judge(clients)
+    result, why = assess_canary(clients)
     assert result is PAUSE_UNTIL_DEADLINE
     assert "(orders-1), although the partitions on unchanged brokers continue" in why
 
@@ -185,7 +187,7 @@ def test_silence_on_the_canary_alone_pauses_until_the_deadline(clients, silent):
 )
 def test_silence_that_is_not_confined_to_the_canary_passes_and_is_mentioned(clients, silent):
     clients.stop(silent, CHANGE)
-    result, why = judge(clients)
+    result, why = assess_canary(clients)
     assert result is PASS
     assert why.endswith("but Sluice saw no lasting refusal")
 
@@ -198,19 +200,19 @@ def test_one_silent_partition_is_not_local_while_the_canary_serves_another_of_it
         plain = clients.sample(at)
         return replace(plain, leaders={**plain.leaders, TopicPartition("orders", 3): 1})
 
-    assert judge(clients, sample=sample)[0] is PASS
+    assert assess_canary(clients, sample=sample)[0] is PASS
 
 
 def test_a_group_gets_time_for_the_sessions_of_dead_members(clients):
     clients.stop(commits("billing", "orders", 1), CHANGE)
-    assert judge(clients, seconds=40)[0] is PASS
+    assert assess_canary(clients, seconds=40)[0] is PASS
 
 
 def test_an_offset_that_has_paused_before_the_change_is_never_silent(clients):
     clients.stop(ends("orders", 1), CHANGE - 30, CHANGE - 10)
     before = measure_before(clients.sample)
     clients.stop(ends("orders", 1), CHANGE)
-    assert judge(clients, before=before)[0] is PASS
+    assert assess_canary(clients, before=before)[0] is PASS
 
 
 def test_an_offset_is_steady_although_the_last_sample_comes_too_soon_for_it(clients):
@@ -223,7 +225,7 @@ def test_a_deleted_topic_is_not_silent(clients):
     before = measure_before(clients.sample)
     clients.offsets = []
     clients.fail(1, CLOSED, CHANGE)
-    assert judge(clients, before=before)[0] is PAUSE
+    assert assess_canary(clients, before=before)[0] is PAUSE
 
 
 @pytest.mark.parametrize("when", ["before", "in the soak"])
@@ -232,11 +234,11 @@ def test_unread_counters_are_reported_and_offsets_still_count(clients, when):
     clients.unread = {1} if when == "before" else set()
     before = measure_before(clients.sample)
     clients.unread ^= {1}
-    result, why = judge(clients, before=before)
+    result, why = assess_canary(clients, before=before)
     assert result is PASS
     assert "only offsets were checked" in why
     clients.stop(ends("orders", 1), CHANGE)
-    assert judge(clients, before=before)[0] is PAUSE_UNTIL_DEADLINE
+    assert assess_canary(clients, before=before)[0] is PAUSE_UNTIL_DEADLINE
 
 
 def test_unknown_error_codes_count_but_not_those_of_elections_or_of_administration():
