@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Awaitable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 from sluice.api.objects import Key
 from sluice.api.replay_rewind import RESERVED_GROUPS
@@ -18,7 +18,7 @@ from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.upgrade.measurements import ReadNode
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.manifests import names
 from sluice.manifests.node import Node
 from sluice.observability.http_pages import FetchError
@@ -31,6 +31,10 @@ _OUTDATED_SECONDS: Final = 300
 """If no sample was needed for so long, as while the restart gate was closed, the sampling begins again."""
 _READ_SECONDS: Final = 8
 """The time for reading the offsets. A broker that hangs must not hold up the reconciliation that would roll it back."""
+_CHOOSE_SECONDS: Final = 20
+"""The same for choosing the offsets, which lists all replicas and groups of a large cluster."""
+
+T = TypeVar("T")
 
 
 class _SampledPeriod(NamedTuple):
@@ -120,14 +124,19 @@ class ClientSampler:
         at = self._context.clock().timestamp()
         try:
             if series.offsets is None:
-                series.offsets = await _choose_offsets(snapshot)
+                series.offsets = await _wait_at_most(_CHOOSE_SECONDS, _choose_offsets(snapshot))
                 at = self._context.clock().timestamp()
-            async with asyncio.timeout(_READ_SECONDS):
-                return await _sample_offsets(snapshot, series.offsets, at)
+            return await _wait_at_most(_READ_SECONDS, _sample_offsets(snapshot, series.offsets, at))
         except KafkaError as error:
             return ClientSample(at, error=error.message)
-        except TimeoutError:
-            return ClientSample(at, error=f"a broker didn't respond within {_READ_SECONDS} s")
+
+
+async def _wait_at_most(seconds: float, requests: Awaitable[T]) -> T:
+    try:
+        async with asyncio.timeout(seconds):
+            return await requests
+    except TimeoutError as error:
+        raise KafkaUnreachableError(f"a broker didn't respond within {seconds} s") from error
 
 
 async def _choose_offsets(snapshot: KafkaSnapshot) -> list[WatchedOffset]:

@@ -112,3 +112,17 @@ async def test_offsets_that_cannot_be_read_leave_an_error_and_the_counters(world
     [sample] = await sample_baseline(world, sampler)
     assert error in sample.error
     assert len(sample.nodes) == 3
+
+
+async def test_a_broker_that_never_lists_its_groups_costs_one_sample_and_the_next_one_chooses_again(
+    world, sampler, monkeypatch
+):
+    with monkeypatch.context() as hanging:
+        hanging.setattr(client_sampler, "_CHOOSE_SECONDS", 0.01)
+        hanging.setattr(await world.admin(), "list_groups", asyncio.Event().wait)
+        [failed] = await sample_baseline(world, sampler)
+    assert failed.error == "a broker didn't respond within 0.01 s"
+    assert len(failed.nodes) == 3
+
+    _, sample = await sample_baseline(world, sampler, later=10)
+    assert {offset.subject for offset in sample.offsets} == {("topic", "orders"), ("group", "billing")}
