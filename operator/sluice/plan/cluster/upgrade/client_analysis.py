@@ -50,7 +50,7 @@ def assess_clients(
     """
     earlier = recall_failure_rates(baseline)
     comparable = [broker for broker in sorted(upgraded) if broker in earlier]
-    refusals = [refusal for broker in comparable for refusal in find_refusals(samples, broker, unchanged, earlier)]
+    refusals = find_refusals(samples, comparable, unchanged, earlier)
     silences = find_silences(samples, recall_steady_offsets(baseline), upgraded)
     local = [silence for silence in silences if silence.local]
     remaining = [

@@ -7,7 +7,7 @@ recognized by its persistence, and not by a share of the requests.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import pairwise
 from statistics import median
 from typing import Final, NamedTuple
@@ -69,16 +69,23 @@ def measure_failure_rates(samples: Sequence[ClientSample], broker: int) -> Rates
 
 
 def find_refusals(
-    samples: Sequence[ClientSample], broker: int, unchanged: Collection[int], earlier: Mapping[int, Rates]
+    samples: Sequence[ClientSample], upgraded: Iterable[int], unchanged: Collection[int], earlier: Mapping[int, Rates]
 ) -> list[ClientRefusal]:
-    """The refusals of an upgraded broker that last through the samples.
+    """The refusals of the ``upgraded`` brokers that last through the samples.
 
     ``unchanged`` are the ids of the brokers without the change, and ``earlier`` has all brokers' rates before it.
     """
+    present = {other: rates for other in unchanged if (rates := measure_failure_rates(samples, other)) is not None}
+    return [refusal for broker in upgraded for refusal in _find_own_refusals(samples, broker, earlier, present)]
+
+
+def _find_own_refusals(
+    samples: Sequence[ClientSample], broker: int, earlier: Mapping[int, Rates], present: Mapping[int, Rates]
+) -> list[ClientRefusal]:
+    """The refusals of one broker. ``present`` has the rates of the unchanged brokers in the samples."""
     intervals = _list_intervals(samples, broker)
     if not intervals:
         return []
-    present = {other: rates for other in unchanged if (rates := measure_failure_rates(samples, other)) is not None}
     parts = [_add_up(part) for part in _split(intervals)]
     seconds, failures = _add_up(intervals)
     refusals = []
