@@ -107,7 +107,7 @@ class SickLeaderWatch:
     ) -> dict[int, _SuspectWatch]:
         """Add a sample to the watch of each suspect, and end all other watches."""
         now = self._context.clock()
-        samples = await asyncio.gather(*(_take_sample(admin, topics, suspect, now) for suspect in suspects))
+        samples = await take_samples(admin, topics, suspects, now)
         before = self._watches.get(key, {})
         watches = {}
         for suspect, sample in zip(suspects, samples, strict=True):
@@ -136,17 +136,35 @@ def _mark_sick(view: NodesView, sick: Mapping[int, datetime], policy: SickLeader
     return replace(view, members=members, leftover=leftover)
 
 
-async def _take_sample(
-    admin: KafkaAdmin, topics: Mapping[str, TopicDescription], suspect: Suspect, now: datetime
-) -> OffsetSample:
-    brokers = [suspect.broker, *suspect.witnesses]
+async def take_samples(
+    admin: KafkaAdmin, topics: Mapping[str, TopicDescription], suspects: Sequence[Suspect], now: datetime
+) -> list[OffsetSample]:
+    """One sample of the offsets around each suspect, in the same order."""
     log_ends, watermarks = await asyncio.gather(
-        asyncio.gather(*(_ask_briefly(admin.log_end_offsets(broker, suspect.sampled)) for broker in brokers)),
-        asyncio.gather(*(_ask_briefly(_read_watermarks(admin, some, topics)) for some in suspect.witnesses.values())),
+        asyncio.gather(*(_read_log_ends(admin, suspect) for suspect in suspects)),
+        _read_witnesses(admin, topics, suspects),
     )
-    return OffsetSample(
-        now, dict(zip(brokers, log_ends, strict=True)), dict(zip(suspect.witnesses, watermarks, strict=True))
-    )
+    return [
+        OffsetSample(now, ends, {id_: watermarks[id_] for id_ in suspect.witnesses})
+        for suspect, ends in zip(suspects, log_ends, strict=True)
+    ]
+
+
+async def _read_log_ends(admin: KafkaAdmin, suspect: Suspect) -> dict[int, Offsets]:
+    brokers = [suspect.broker, *suspect.witnesses]
+    ends = await asyncio.gather(*(_ask_briefly(admin.log_end_offsets(broker, suspect.sampled)) for broker in brokers))
+    return dict(zip(brokers, ends, strict=True))
+
+
+async def _read_witnesses(
+    admin: KafkaAdmin, topics: Mapping[str, TopicDescription], suspects: Sequence[Suspect]
+) -> dict[int, Offsets]:
+    """The high watermarks of each follower's witnesses. A leader gets one request, however many followers need it."""
+    witnesses = {id_: places for suspect in suspects for id_, places in suspect.witnesses.items()}
+    by_leader = await admin.partitions_by_leader(sorted(set[TopicPartition]().union(*witnesses.values())), topics)
+    answers = await asyncio.gather(*(_ask_briefly(_read_watermarks(admin, led, topics)) for led in by_leader.values()))
+    found = {place: offset for answer in answers for place, offset in answer.items()}
+    return {id_: {place: found[place] for place in places if place in found} for id_, places in witnesses.items()}
 
 
 async def _read_watermarks(
