@@ -41,7 +41,15 @@ from sluice.plan.cluster.upgrade.client_samples import ClientSample
 from sluice.plan.cluster.upgrade.node_revisions import NodeRevisions, RevisionAssignment
 from sluice.plan.cluster.upgrade.observed_upgrade import ObservedUpgrade
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle, find_obstacle, list_possible_obstacles
-from sluice.plan.cluster.upgrade.soak import UpgradeNode, is_soak_due, is_soak_running, soak_seconds, sort_upgraded
+from sluice.plan.cluster.upgrade.soak import (
+    UpgradeNode,
+    find_soak_clock_start,
+    has_changed_broker,
+    is_soak_due,
+    is_soak_running,
+    soak_seconds,
+    sort_upgraded,
+)
 from sluice.plan.cluster.upgrade.soak_analysis import explain_unchecked_clients
 from sluice.plan.cluster.upgrade.steps import RecordUpgrade, SampleBaseline
 from sluice.plan.maintenance_windows import RestartPermission, maintenance_permission
@@ -74,9 +82,7 @@ async def decide_upgrade_step(
         cold = find_cold_brokers(view.members, probing.warmed_at(cluster.key), now)
         if cold:
             probing.warm_up(cluster.key, cold)
-    is_before_canary = not node_revisions.is_upgrading(view.upgrade) or all(
-        member.proven for member in view.members if member.node.broker
-    )
+    is_before_canary = not node_revisions.is_upgrading(view.upgrade) or not has_changed_broker(view.members)
     if returning := _find_returning_node(cluster, view):
         watches.reset(cluster.key)  # the upgraded nodes have extra work until that node has caught up
 
@@ -132,14 +138,15 @@ async def _sample_soak(
     """The samples of the clients in the running soak; none if no soak is running, or if it doesn't judge them."""
     record = observed.view.upgrade
     members = observed.view.members
-    if record is None or record.soak is None or record.soak.since is None or kafka.snapshot is None:
+    since = find_soak_clock_start(record)
+    if record is None or since is None or kafka.snapshot is None:
         return ()
     if explain_unchecked_clients(record, members, policy) is not None:
         return ()
     brokers = [node for node in observed.desired.nodes if node.is_broker]
     offsets = recall_steady_offsets(record.baseline)
     seconds = soak_seconds(sort_upgraded(members), members, policy)
-    return await sampler.sample_soak(cluster.key, brokers, kafka.snapshot, record.soak.since, offsets, seconds)
+    return await sampler.sample_soak(cluster.key, brokers, kafka.snapshot, since, offsets, seconds)
 
 
 def restart_permission(cluster: Cluster, now: datetime) -> RestartPermission:

@@ -140,7 +140,12 @@ def is_soak_due(record: UpgradeStatus | None, members: Sequence[UpgradeNode], po
 
 def is_soak_running(record: UpgradeStatus | None) -> bool:
     """Whether the clock of a soak is running, because all upgraded nodes serve clients."""
-    return record is not None and record.soak is not None and record.soak.since is not None
+    return find_soak_clock_start(record) is not None
+
+
+def find_soak_clock_start(record: UpgradeStatus | None) -> str | None:
+    """The stored time since which the clock of a soak has been running; None while it doesn't run."""
+    return record.soak.since if record is not None and record.soak is not None else None
 
 
 def soaking_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode], policy: Upgrade) -> datetime | None:
@@ -156,10 +161,14 @@ def soaking_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode], 
 def undisturbed_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode]) -> datetime | None:
     """The latest time at which a node became ready, or an upgraded node stopped waiting or began to serve."""
     stored = [node.waited_until for node in record.nodes] if record is not None else []
-    if record is not None and record.soak is not None:
-        stored.append(record.soak.since)
+    stored.append(find_soak_clock_start(record))
     times = [datetime.fromisoformat(time) for time in stored if time]
     return max(filter(None, [watched_since(members), *times]), default=None)
+
+
+def has_changed_broker(members: Sequence[UpgradeNode]) -> bool:
+    """Whether any broker runs a change of an unfinished upgrade."""
+    return any(member.node.broker and not member.proven for member in members)
 
 
 def find_compared_brokers(members: Sequence[UpgradeNode]) -> tuple[set[int], set[int]]:

@@ -51,6 +51,7 @@ from sluice.plan.cluster.upgrade.prometheus_analysis import describe_silent_quer
 from sluice.plan.cluster.upgrade.soak import (
     UpgradeNode,
     find_compared_brokers,
+    has_changed_broker,
     is_soak_due,
     soak_seconds,
     sort_upgraded,
@@ -225,7 +226,8 @@ def _progress(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, no
         }
     )
     failed = list_health_objections(upgraded, nodes, policy, now)
-    if failed := failed or describe_sick_leaders(state.members, now, is_soaking=is_soaking):
+    failed = failed or describe_sick_leaders(state.members, now, is_soaking=is_soaking)
+    if failed:
         return _begin_rollback(updated, failed)
     if state.accept == record.started_at and not record.client_failures_accepted:
         accepted = updated.model_copy(update={"client_failures_accepted": True, "clients_failing_since": None})
@@ -312,8 +314,9 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
 
 def _sample_baseline(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, now: datetime) -> Decision | None:
     """The next step of sampling the cluster before the first broker gets the change; None if the node may restart."""
-    has_changed_broker = any(member.node.broker and not member.proven for member in state.members)
-    if has_changed_broker or state.is_cluster_broken or not baseline.needs_samples(record.baseline, policy, now):
+    if has_changed_broker(state.members) or state.is_cluster_broken:
+        return None
+    if not baseline.needs_samples(record.baseline, policy, now):
         return None
     _, brokers = find_compared_brokers(state.members)
     client_seconds = seconds_of_client_baseline(policy) if len(brokers) > 1 else 0
@@ -390,19 +393,20 @@ def _judge_soak(
     deadline = timedelta(seconds=policy.progress_deadline_seconds)
     measured_since = max(end, undisturbed_since(record, state.members) or end)
     disturbances = list_soak_disturbances(record, upgraded, state)
+    client_disturbances = list_client_disturbances(state)
     warm = now - (watched_since(upgraded) or now) >= WARM_AFTER
     measured = assess_measurements(record, upgraded, state, policy, warm=warm)
     clients = check_clients(record, state, policy, seconds, now)
 
     failing_since = datetime.fromisoformat(record.clients_failing_since) if record.clients_failing_since else now
     evidence = measured.list_evidence(overdue=now - measured_since > deadline)
-    if not list_client_disturbances(state):
+    if not client_disturbances:
         evidence += clients.verdict.list_evidence(overdue=now - max(measured_since, failing_since) > deadline)
     if evidence and not disturbances:
         return _begin_rollback(record, evidence)
 
-    disturbances = disturbances or list_client_disturbances(state)
-    excuse = f". That may be because {', '.join(disturbances)}" if disturbances else ""
+    causes = disturbances or client_disturbances
+    excuse = f". That may be because {', '.join(causes)}" if causes else ""
     if paused := _pause_for_clients(record, clients, progress, now, excuse):
         return paused
     if measured.result is not AnalysisResult.PASSED:
