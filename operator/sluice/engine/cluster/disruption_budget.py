@@ -24,7 +24,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.plan.cluster.drained_machines import order_by_turn
 from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, plan_budget, tighten_budget
-from sluice.plan.cluster.restart_gate import KafkaState, NodeState, all_in_sync
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState, all_in_sync
 from sluice.plan.kafka_types import QuorumDescription
 
 _LOG = logging.getLogger(__name__)

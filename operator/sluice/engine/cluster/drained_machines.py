@@ -15,7 +15,8 @@ from sluice.kube.errors import ForbiddenError
 from sluice.manifests import names
 from sluice.plan.cluster import drained_machines
 from sluice.plan.cluster.kafka_container_status import serving_since
-from sluice.plan.cluster.restart_gate import KafkaState, NodeState, RestartNode, RestartWait
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState
+from sluice.plan.cluster.restart_gate import RestartNode, RestartWait
 from sluice.plan.cluster.upgrade.steps import AdvanceNode
 
 

@@ -43,8 +43,8 @@ from sluice.plan.cluster.desired_kafka_nodes import (
 )
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.kafka_version import target_version
+from sluice.plan.cluster.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.pod_health import pod_health
-from sluice.plan.cluster.restart_gate import NodeHealth
 from sluice.plan.cluster.shared_file_systems import measure_claim
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.maintenance_windows import list_window_errors

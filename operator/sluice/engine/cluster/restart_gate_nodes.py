@@ -15,8 +15,8 @@ from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body
 from sluice.plan.cluster.failover.termination_message import read_full_disk, termination_message
 from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, find_unused_nodes
 from sluice.plan.cluster.pod_health import pod_health, unready_since
-from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, find_unused_nodes
 
 _RETURN_TIME: Final = timedelta(minutes=5)
 """Time in which a node that has no logs to recover is expected back, even if it needs a new machine."""

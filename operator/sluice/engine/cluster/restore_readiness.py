@@ -11,7 +11,7 @@ from sluice.engine.cluster.status import ClusterReport, assess_own_readiness
 from sluice.engine.restore.step import RestoreReadiness
 from sluice.manifests import labels, names
 from sluice.plan.cluster.listeners import choose_worker_listener
-from sluice.plan.cluster.restart_gate import NodeHealth
+from sluice.plan.cluster.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.upgrade.steps import DeferRestarts
 from sluice.plan.text import join_some, name_items

@@ -24,7 +24,8 @@ from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.keys.rotations import Rotation
 from sluice.plan.cluster.listener_security import ListenerSecurity
-from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, RestartNode
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState
+from sluice.plan.cluster.restart_gate import RestartNode
 from sluice.plan.cluster.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.soak import UpgradeNode

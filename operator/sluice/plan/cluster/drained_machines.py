@@ -12,7 +12,8 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from sluice.plan.cluster.evictions import NO_EVICTIONS, plan_budget
-from sluice.plan.cluster.restart_gate import KafkaState, NodeState, RestartWait, find_lagging_nodes
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState, find_lagging_nodes
+from sluice.plan.cluster.restart_gate import RestartWait
 
 TURN: Final = timedelta(seconds=30)
 """The time for which a drain may evict. Karpenter and the cluster autoscaler retry within 10 s, and kubectl in 5 s."""

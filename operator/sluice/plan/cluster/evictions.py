@@ -15,15 +15,15 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sluice.plan.cluster.kafka_container_status import is_serving, kafka_status
-from sluice.plan.cluster.restart_gate import (
+from sluice.plan.cluster.node_and_kafka_state import (
     KafkaState,
     NodeHealth,
     NodeState,
     find_lagging_nodes,
-    list_sick_leader_objections,
-    list_stop_objections,
     without_idle_probes,
 )
+from sluice.plan.cluster.sick_leader_objections import list_sick_leader_objections
+from sluice.plan.cluster.stop_objections import list_stop_objections
 
 
 @dataclass(frozen=True)

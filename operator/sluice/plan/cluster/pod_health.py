@@ -15,7 +15,7 @@ from sluice.plan.cluster.failover.termination_message import (
 )
 from sluice.plan.cluster.kafka_container_status import is_serving, kafka_status, pod_condition
 from sluice.plan.cluster.log_recovery import RecoveryProgress
-from sluice.plan.cluster.restart_gate import NodeHealth
+from sluice.plan.cluster.node_and_kafka_state import NodeHealth
 
 STUCK_REASONS: Final = frozenset(
     {

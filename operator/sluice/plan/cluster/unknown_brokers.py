@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from sluice.plan.cluster.restart_gate import KafkaState
+from sluice.plan.cluster.node_and_kafka_state import KafkaState
 from sluice.plan.kafka_types import Broker
 from sluice.plan.text import name_items
 

@@ -13,7 +13,8 @@ from sluice.manifests import lost_broker_replica_records
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.restart_gate import NodeHealth, NodeState, NodesUpToDate
+from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.restart_gate import NodesUpToDate
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.replicas.stray_folders import StrayBatch, StrayEvidence, StrayFolder
 from tests.simulation.kafka.log import Partition

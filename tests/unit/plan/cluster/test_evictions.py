@@ -8,7 +8,7 @@ import pytest
 
 from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, find_disrupted_pods, plan_budget, tighten_budget
-from sluice.plan.cluster.restart_gate import NodeHealth, PartitionState, all_in_sync
+from sluice.plan.cluster.node_and_kafka_state import NodeHealth, PartitionState, all_in_sync
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
 from tests.unit.plan.cluster.node_states import away, kafka, node, partition, quorum
 

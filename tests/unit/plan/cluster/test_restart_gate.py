@@ -10,16 +10,8 @@ from hypothesis import strategies as st
 
 from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.cluster.evictions import NO_EVICTIONS, plan_budget
-from sluice.plan.cluster.restart_gate import (
-    KafkaState,
-    NodeHealth,
-    NodeState,
-    NodesUpToDate,
-    RestartNode,
-    RestartWait,
-    find_unused_nodes,
-    plan_restart,
-)
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, find_unused_nodes
+from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait, plan_restart
 from sluice.plan.kafka_types import (
     QuorumDescription,
     QuorumReplica,

@@ -1,6 +1,6 @@
 """Kubernetes is restored from a backup, and Kafka has brokers that were added since."""
 
-from sluice.plan.cluster.restart_gate import KafkaState, PartitionState
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, PartitionState
 from sluice.plan.cluster.unknown_brokers import warn_of_unknown_brokers
 from sluice.plan.kafka_types import Broker, QuorumDescription, TopicPartition
 

@@ -31,8 +31,8 @@ from sluice.plan.cluster.failover.lost_kubernetes_nodes import (
     StrandedNode,
     plan_lost_volume,
 )
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth
 from sluice.plan.cluster.pod_health import explain_unschedulable, pod_health
-from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth
 from sluice.plan.problem import Problem
 
 _LOG = logging.getLogger(__name__)

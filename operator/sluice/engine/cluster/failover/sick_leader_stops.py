@@ -24,13 +24,9 @@ from sluice.manifests.metadata import Body
 from sluice.plan.cluster.evictions import EvictionBudget
 from sluice.plan.cluster.failover import sick_leader_stops
 from sluice.plan.cluster.failover.sick_leader_stops import LeaveSickLeader, StopSickLeader, find_kept_stop
-from sluice.plan.cluster.restart_gate import (
-    KafkaState,
-    NodeState,
-    RestartNode,
-    RestartWait,
-    list_sick_leader_objections,
-)
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState
+from sluice.plan.cluster.restart_gate import RestartNode, RestartWait
+from sluice.plan.cluster.sick_leader_objections import list_sick_leader_objections
 from sluice.plan.cluster.upgrade.steps import RecordUpgrade
 from sluice.plan.times import format_time
 

@@ -33,8 +33,8 @@ from sluice.plan.cluster.failover.termination_message import (
     last_termination,
 )
 from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
+from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
 from sluice.plan.cluster.pod_health import exceeded_startup_timeout, has_never_been_ready, unready_since
-from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade import node_revisions, steps
 from sluice.plan.cluster.upgrade.baseline import recall_steady_offsets
 from sluice.plan.cluster.upgrade.client_samples import ClientSample

@@ -28,8 +28,9 @@ from sluice.plan.cluster.failover.termination_message import (
 )
 from sluice.plan.cluster.internal_topic_replicas import MIN_ISR
 from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
 from sluice.plan.cluster.pod_health import pod_health, unready_since
-from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, PartitionState, RestartNode
+from sluice.plan.cluster.restart_gate import RestartNode
 from sluice.plan.cluster.settings_in_effect import find_min_isr
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode

@@ -15,7 +15,7 @@ from enum import Enum
 from typing import Any, Final
 
 from sluice.api.failover import LostVolume
-from sluice.plan.cluster.restart_gate import KafkaState, NodeState, PartitionState
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState, PartitionState
 from sluice.plan.text import format_count, join_some
 
 Body = Mapping[str, Any]

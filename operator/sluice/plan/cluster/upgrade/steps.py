@@ -20,15 +20,8 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.upgrade import Upgrade, UpgradeCause, UpgradePhase, UpgradeStatus
-from sluice.plan.cluster.restart_gate import (
-    NodeHealth,
-    NodeState,
-    NodesUpToDate,
-    RestartNode,
-    RestartWait,
-    find_lagging_nodes,
-    plan_restart,
-)
+from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState, find_lagging_nodes
+from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait, plan_restart
 from sluice.plan.cluster.upgrade import baseline
 from sluice.plan.cluster.upgrade.client_samples import ENOUGH_SAMPLED_SECONDS, seconds_of_client_baseline
 from sluice.plan.cluster.upgrade.health_analysis import (

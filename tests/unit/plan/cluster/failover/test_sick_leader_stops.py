@@ -19,16 +19,8 @@ from sluice.plan.cluster.failover.sick_leader_stops import (
     plan_unasked_stop,
     track_stops,
 )
-from sluice.plan.cluster.restart_gate import (
-    KafkaState,
-    NodeHealth,
-    NodeState,
-    PartitionState,
-    RestartNode,
-    RestartWait,
-    plan_requested_restart,
-    plan_restart,
-)
+from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
+from sluice.plan.cluster.restart_gate import RestartNode, RestartWait, plan_requested_restart, plan_restart
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
 from sluice.plan.times import format_time
 
