@@ -74,6 +74,11 @@ class Promotion(Model):
         default=None,
         description="The time that a switchover may take, such as `10m`, from when it has its approvals and nothing blocks it. If the standby hasn't taken over by then, the primary's operator cancels the switchover and reopens the primary. Default: no limit.",
     )
+    open_now: str | None = Field(
+        default=None,
+        max_length=600,
+        description="Confirms that a failover opens this cluster with the records that it has after one more minute, even if topics are incomplete, or if the bucket, Vault or new pods are unavailable. Set it to `<standbyId>/<reason>`, with the values of those two fields. It applies only to that request, and never to a switchover. You can't get the missing records into their original order afterwards.",
+    )
 
 
 class StandbyState(StrEnum):

@@ -51,6 +51,22 @@ def test_a_promotion_gets_no_warning():
     assert not list_warnings(FOLLOW, wanted, {"restore": RESTORE})
 
 
+@pytest.mark.parametrize(
+    ("mode", "value", "expected"),
+    [
+        ("Failover", "s1/INC-7", None),
+        ("Failover", "s1/INC-6", 'This one needs "s1/INC-7"'),
+        ("Failover", "s0/INC-7", 'This one needs "s1/INC-7"'),
+        ("Failover", "true", 'This one needs "s1/INC-7"'),
+        ("Switchover", "s1/INC-7", "never applies to a switchover"),
+    ],
+)
+def test_open_now_gets_a_warning_unless_it_repeats_the_request_of_a_failover(mode, value, expected):
+    wanted = FOLLOW | {"promote": {"mode": mode, "standbyId": "s1", "reason": "INC-7", "openNow": value}}
+    warnings = list_warnings(FOLLOW, wanted, {"restore": RESTORE})
+    assert [expected in warning for warning in warnings] == ([True] if expected else [])
+
+
 def test_a_previous_primary_cannot_follow_its_successor():
     ready = {"type": "Ready", "status": "False", "reason": "Demoted", "lastTransitionTime": "2026-01-01T00:00:00Z"}
     [warning] = list_warnings(None, FOLLOW, {"conditions": [ready]})

@@ -3196,6 +3196,13 @@ spec:
                           message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
                             are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
                             in days: 183d for six months'
+                      openNow:
+                        maxLength: 600
+                        type: string
+                        description: Confirms that a failover opens this cluster with the records that it has after one more
+                          minute, even if topics are incomplete, or if the bucket, Vault or new pods are unavailable. Set
+                          it to `<standbyId>/<reason>`, with the values of those two fields. It applies only to that request,
+                          and never to a switchover. You can't get the missing records into their original order afterwards.
                     required:
                     - mode
                     - standbyId

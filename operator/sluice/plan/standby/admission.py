@@ -6,6 +6,8 @@ from typing import Final
 
 from sluice.api.objects import Body, ready_condition
 from sluice.api.reasons import Reason
+from sluice.api.standby import Promotion
+from sluice.plan.standby.open_now import warn_of_ignored_open_now
 from sluice.plan.standby.started import reports_standby
 
 _OPENS: Final = (
@@ -30,8 +32,12 @@ def warn_of_standby_changes(body: Body, old: Body | None) -> list[str]:
         return []
     if wanted is None:
         return [_OPENS]
-    promoted_id = (wanted.get("promote") or {}).get("standbyId")
-    return warn_of_ignored_fields(old["status"]["restore"]["standby"]["id"], promoted_id, follows=wanted.get("follow"))
+    promote = wanted.get("promote") or {}
+    standby_id = old["status"]["restore"]["standby"]["id"]
+    warnings = warn_of_ignored_fields(standby_id, promote.get("standbyId"), follows=wanted.get("follow"))
+    if "openNow" in promote:
+        warnings += warn_of_ignored_open_now(Promotion.model_validate(promote))
+    return warnings
 
 
 def warn_of_ignored_fields(standby_id: str, promoted_id: str | None, *, follows: bool | None) -> list[str]:

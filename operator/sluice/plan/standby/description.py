@@ -8,6 +8,7 @@ from typing import Final
 from sluice.api.restore import RestoreFrom, RestoreStatus
 from sluice.api.standby import Promotion, PromotionMode
 from sluice.plan.plan_description import PlanDescription, PlanFact
+from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.opening import StandbyOpening
 from sluice.plan.standby.promotion import list_left_behind
 
@@ -48,6 +49,10 @@ def describe_promotion_request(request: Promotion) -> Iterator[PlanFact]:
     yield PlanFact("Effect", _EFFECTS[request.mode])
     if request.reason is not None:
         yield PlanFact("Reason", request.reason)
+    if opens_now(request):
+        yield PlanFact("Open now", "the standby opens with the records that it has, even if topics are incomplete")
+    elif request.open_now is not None:
+        yield PlanFact("Open now", f"no effect, because {request.open_now} doesn't confirm this request")
     if request.clients_stopped:
         yield PlanFact("Clients", "the requester confirms that all clients of the primary are stopped")
     if request.deadline is not None:

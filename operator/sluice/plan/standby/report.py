@@ -22,6 +22,7 @@ from sluice.plan.standby.deadline import warn_of_ignored_deadline
 from sluice.plan.standby.description import list_left_behind_in_opening
 from sluice.plan.standby.handover import Handover
 from sluice.plan.standby.open_access import warn_of_open_standby
+from sluice.plan.standby.open_now import warn_of_ignored_open_now
 from sluice.plan.standby.progress import StandbyProgress
 from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
 from sluice.plan.standby.record import StandbyRecord
@@ -52,18 +53,19 @@ def report_standby(
     status = _describe_following(seen, blockers, decision, now)
     promoted_id = spec.promote.standby_id if spec.promote else None
     ignored_fields = warn_of_ignored_fields(record.id, promoted_id, follows=spec.follow)
-    ignored_deadline = warn_of_ignored_deadline(promotion.find_wanted_promotion(spec, record), seen.handover.primary)
+    wanted = promotion.find_wanted_promotion(spec, record)
+    ignored_in_request = [*warn_of_ignored_deadline(wanted, seen.handover.primary), *warn_of_ignored_open_now(wanted)]
     following = f"this cluster is a standby of Kafka cluster {record.primary_kafka_id}"
     waits = seen.progress.list_waits()
     summary = join_sentences([following, *waits, *blockers.problems, *blockers.differences, *ignored_fields])
     fields = {
-        "message": join_sentences([decision.message or summary, *ignored_deadline]),
+        "message": join_sentences([decision.message or summary, *ignored_in_request]),
         "commit": seen.progress.commit,
         "newest_commit": seen.newest.commit,
         "groups": seen.groups,
         "missing": list(blockers.entries[:MOST_LISTED]) or None,
         "applications": list_application_steps(seen.newest.point),
-        "warnings": [*ignored_fields, *ignored_deadline, *_list_warnings(seen)],
+        "warnings": [*ignored_fields, *ignored_in_request, *_list_warnings(seen)],
     }
     if decision.action is PromotionAction.APPROVE:
         fields |= {
