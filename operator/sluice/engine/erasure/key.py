@@ -2,22 +2,16 @@
 
 from __future__ import annotations
 
-import base64
 import hmac
-import secrets
 from dataclasses import dataclass, field
-from typing import Any, Final
 
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
 from sluice.api.objects import Erasure
 from sluice.api.reasons import Reason
+from sluice.engine.runtime.erasure_hmac import decode_key_entry, read_hmac_key
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
-from sluice.manifests.metadata import metadata, secret
 from sluice.plan.erasure.steps import poll_interval
-
-HMAC_SECRET: Final = "sluice-erasure-hmac"  # noqa: S105 - a name
-"""Name of each namespace's Secret with the HMAC key. A plain hash of an e-mail address could be guessed."""
 
 
 @dataclass(frozen=True)
@@ -43,13 +37,13 @@ async def read_key(context: Context, erasure: Erasure) -> RecordKey | None:
     form = f"with type {SECRET_TYPE}, and the record key in the field {SECRET_KEY}"
     if body is None:
         raise WaitingError(Reason.PROGRESSING, f"Secret {name} doesn't exist yet: create it {form}", again)
-    if body.get("type") != SECRET_TYPE or not (value := _value(body)):
+    if body.get("type") != SECRET_TYPE or not (value := decode_key_entry(body)):
         raise UserError(
             Reason.INVALID_SPEC,
             f"Secret {name} has the wrong type or contains no key: create it again {form}",
             again,
         )
-    return RecordKey(value, hmac.new(await _hmac_key(context, erasure.namespace), value, "sha256").hexdigest())
+    return RecordKey(value, hmac.new(await read_hmac_key(context, erasure.namespace), value, "sha256").hexdigest())
 
 
 async def delete_key(context: Context, erasure: Erasure) -> None:
@@ -66,19 +60,3 @@ async def delete_key(context: Context, erasure: Erasure) -> None:
     body = await context.kube.get("v1", "Secret", erasure.namespace, name)
     if body is not None and body.get("type") == SECRET_TYPE:
         await context.kube.delete("v1", "Secret", erasure.namespace, name, uid=body["metadata"]["uid"])
-
-
-async def _hmac_key(context: Context, namespace: str) -> bytes:
-    body = await context.kube.get("v1", "Secret", namespace, HMAC_SECRET)
-    if body is None:
-        new = secret(metadata(HMAC_SECRET, namespace, {}), {SECRET_KEY: secrets.token_hex(32)}, immutable=True)
-        body, _ = await context.kube.create_if_absent(new)
-    value = _value(body)
-    if not value:
-        message = f"Secret {HMAC_SECRET} has no field {SECRET_KEY}: delete the Secret, so that Sluice creates a new one"
-        raise UserError(Reason.INVALID_SPEC, message, 60.0)
-    return value
-
-
-def _value(body: dict[str, Any]) -> bytes:
-    return base64.b64decode((body.get("data") or {}).get(SECRET_KEY) or "")

@@ -27,12 +27,13 @@ from sluice.engine.erasure import compaction_settings
 from sluice.engine.erasure.archives import ErasureArchives
 from sluice.engine.erasure.audit import audit_erasure_start
 from sluice.engine.erasure.find_key_copies import find_copies
-from sluice.engine.erasure.key import HMAC_SECRET, RecordKey
+from sluice.engine.erasure.key import RecordKey
 from sluice.engine.erasure.observation import observe_erasure
 from sluice.engine.erasure.search_and_tombstones import NEXT_TURN_SECONDS, ErasureReader, UnfinishedError
 from sluice.engine.erasure.status import report_erasure_phase, save_erasure_status
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.archived_holds import read_archived_holds
+from sluice.engine.runtime.erasure_hmac import HMAC_SECRET
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context, Outcome

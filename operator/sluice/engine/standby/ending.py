@@ -12,13 +12,13 @@ from sluice.archive.catalog import Catalog
 from sluice.engine.restore.finishing import audit_restore_end, finish_restore
 from sluice.engine.restore.planning import read_other_ids
 from sluice.engine.restore.step import RestorePass, block_restore
-from sluice.engine.restore.targets import raise_first_error
 from sluice.engine.standby.agreement import leave_agreement
 from sluice.engine.standby.last_commit import read_last_commit, read_late_topics
 from sluice.engine.standby.late_erasures import remove_late_erased_keys
 from sluice.engine.standby.lost_amendments import find_lost_amendment
 from sluice.engine.standby.offsets import follow_offsets
 from sluice.engine.standby.overdue_records import warn_of_overdue_records
+from sluice.engine.standby.remaining_keys import report_remaining_keys
 from sluice.engine.standby.residency import check_residency
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.topic_objects import check_topic_objects
@@ -27,6 +27,7 @@ from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.kafka.errors import KafkaError
 from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.archive.open_transaction_delays import warn_of_held_back
 from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
@@ -37,7 +38,6 @@ from sluice.plan.standby import status as standby_status
 from sluice.plan.standby.allowed_standbys import explain_unlisted_promotion
 from sluice.plan.standby.groups import with_final_groups
 from sluice.plan.standby.handover import PromotionRequest
-from sluice.plan.standby.key_removal import find_erased_topics
 from sluice.plan.standby.progress import assess_progress
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.state_topics import list_newer_state, warn_of_newer_state, warn_of_omitted_state
@@ -96,13 +96,14 @@ async def finish_promotion(
     status = _describe_promoted(step, end)
     warnings = [*progress.list_warnings(), *failover_warnings]
     warnings += await _list_promotion_warnings(step, end)
+    amendments = await catalog.refresh_amendments()  # a later Erasure finds the promotion in the agreement
 
     final = _make_final_record(record, plan, status, positions, request.requested_by)
     warnings += await _open_topics(current, final, positions)
     incomplete = sorted({*differing, *request.left_behind})
     mode = None if record.opened_commit else request.mode
     result = standby_status.report_standby_end(status, mode, warnings, current.context.clock(), incomplete)
-    return await _audit(current, final, result)
+    return await _audit(current, final, await report_remaining_keys(current, record, amendments.erased, result))
 
 
 @dataclass(frozen=True)
@@ -172,7 +173,7 @@ def _describe_promoted(step: StandbyPass, end: _StandbyEnd) -> RestoreStatus:
 
 
 async def _list_promotion_warnings(step: StandbyPass, end: _StandbyEnd) -> list[str]:
-    """Collect the warnings for the final status of a promoted standby. This reads the archive's amendments again."""
+    """Collect the warnings for the final status of a promoted standby."""
     catalog = step.repository.catalog
     point = end.applied.point
     warnings = [*step.residency.warnings, *check_topic_objects(step, end.applied)]
@@ -187,13 +188,6 @@ async def _list_promotion_warnings(step: StandbyPass, end: _StandbyEnd) -> list[
     warnings += warn_of_standby_defaults(step, end.applied)
     if end.is_failover:
         warnings += await warn_of_overdue_records(step.current, end.record, end.positions)
-
-    await catalog.refresh_amendments()  # an Erasure that comes after this finds the promotion in the agreement
-    if erased := sorted(find_erased_topics(end.record, catalog.amendments.erased)):
-        warnings.append(
-            f"a key of {name_items('topic', erased)} was erased from the archive during the promotion, but may remain"
-            " in this cluster. Repeat the Erasure here"
-        )
     return warnings
 
 
@@ -235,16 +229,13 @@ async def abandon_standby(
     workers: StandbyWorkers,
     record: StandbyRecord,
     further_warnings: Sequence[str],
-    given_up: Collection[str],
+    erased: Sequence[ErasedKey],
 ) -> RestoreRecord:
-    """Open a standby with the records and the groups that it has, but delete the topics that are ``given_up``.
+    """Open a standby with the records and the groups that it has.
 
-    This needs no bucket.
+    This needs no bucket. ``erased`` are the archive's erased keys, or none if the bucket can't be read.
     """
     await workers.stop(current, record.plan, list(record.topics))
-    if given_up:
-        raise_first_error(await current.admin.delete_topics({name: record.topics[name].target_id for name in given_up}))
-        record = record.without_topics(given_up)
     found = await read_positions(current.admin, current.run_name, require_stable=True)
     positions = {place: position for place, position in found.items() if place in record.fills}
     status = standby_status.describe_standby(record, positions, StandbyState.FILLING)
@@ -255,17 +246,14 @@ async def abandon_standby(
     final = _make_final_record(record, plan, status, positions, "")
     progress = assess_progress(record, {}, positions)
     warnings = [*progress.list_warnings(), *await _open_topics(current, final, positions)]
-    if given_up:
-        warnings.append(f"Sluice has deleted {name_items('topic', sorted(given_up))} to remove an erased key")
     warnings += further_warnings
     if record.promotion is not None and not record.promotion.is_opening:
         warnings.append(
             "Sluice couldn't cancel the promotion in the archive's bucket, so the primary may remain closed. Check the"
             " status of the primary's Archive"
         )
-    return await _audit(
-        current, final, standby_status.report_standby_end(status, None, warnings, current.context.clock())
-    )
+    result = standby_status.report_standby_end(status, None, warnings, current.context.clock())
+    return await _audit(current, final, await report_remaining_keys(current, record, erased, result))
 
 
 def warn_of_standby_defaults(step: StandbyPass, applied: NumberedPoint) -> list[str]:

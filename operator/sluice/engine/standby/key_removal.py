@@ -16,6 +16,7 @@ from typing import Final
 
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.standby.copy_checks import TURN_SECONDS
+from sluice.engine.standby.remaining_keys import list_topics_with_erased_keys
 from sluice.engine.standby.step import StandbyPass
 from sluice.journal.replay_positions import write_markers
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
@@ -35,7 +36,6 @@ from sluice.plan.standby.key_removal import (
     ReplicaSearch,
     begin_key_removal,
     decide_key_removal,
-    find_erased_topics,
     has_applied,
     list_erased_keys,
 )
@@ -90,8 +90,8 @@ async def remove_erased_keys(step: StandbyPass, newest: ArchiveCommit, found: Ma
     next reconciliation from the progress that is kept in ``step.known.checks.erasures``.
     """
     checks = step.known.checks
-    names = find_erased_topics(step.record, step.repository.catalog.amendments.erased)
-    topics = [begin_key_removal(step.record.topics[name]) for name in sorted(names)]
+    erased = step.repository.catalog.amendments.erased
+    topics = list(map(begin_key_removal, await list_topics_with_erased_keys(step.current, step.record, erased)))
     await step.save(step.record.with_topics(*topics))
 
     searched = [topic for topic in topics if _is_searchable(topic, found.get(topic.name))]

@@ -32,7 +32,8 @@ async def remove_late_erased_keys(step: StandbyPass, workers: StandbyWorkers, ap
         return
     catalog = step.repository.catalog
     await catalog.refresh_amendments()
-    if not step.record.has_late_erasure and not find_erased_topics(step.record, catalog.amendments.erased):
+    awaited = find_erased_topics(step.record, catalog.amendments.erased) - step.given_up
+    if not step.record.has_late_erasure and not awaited:
         return
 
     # The flag makes later reconciliations continue here until the copying has finished.

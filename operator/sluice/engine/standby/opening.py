@@ -92,8 +92,7 @@ async def _open_without_archive(
     """Wait for the approvals and for the archive, and then open the standby with the records that it has.
 
     ``why`` is the error that keeps the standby from following the archive. ``step`` is None if the archive couldn't
-    even be opened. Topics that may contain an erased key are deleted, so the standby also waits until the spec lists
-    them as left behind.
+    even be opened. The standby also waits until the spec gives up each topic that may contain an erased key.
     """
     record = known.record
     now = current.context.clock()
@@ -120,7 +119,8 @@ async def _open_without_archive(
         f" holds here. Sluice couldn't follow the archive: {why}"
     )
     further_warnings = await _use_readable_part(known, workers, step)
-    return await abandon_standby(current, workers, known.record, [warning, *further_warnings], erased)
+    erased_keys = step.repository.catalog.amendments.erased if step else ()
+    return await abandon_standby(current, workers, known.record, [warning, *further_warnings], erased_keys)
 
 
 def _judge_opening(current: RestorePass, record: StandbyRecord) -> ApprovalRuling:

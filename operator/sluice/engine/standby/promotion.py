@@ -149,7 +149,7 @@ async def take_over(
     await follow_offsets(step, newest.point, applied.point, final, is_last=True)
     erased = (await step.repository.catalog.refresh_amendments()).erased
     # If a topic was found to differ, or a key was just erased, the next reconciliation decides again.
-    if step.record is not record or find_erased_topics(record, erased):
+    if step.record is not record or find_erased_topics(record, erased) - step.given_up:
         raise ChangedError(str(current.cluster.key))
     await require_unchanged(current.context, current.cluster)
     if record.promotion is not None and record.promotion.is_opening:

@@ -268,7 +268,7 @@ async def _list_removals(
     if step.handover.primary and not has_primary_lost_all:
         removed_on_primary.update(step.handover.primary.removed_topics)
     enlarging_map = await find_topics_enlarging_map(step, wanted)
-    given_up = list_given_up(step.record)
+    given_up = step.dispensable if step.is_failing_over else list_given_up(step.record)
 
     removals = {}
     for name, topic in step.record.topics.items():
@@ -277,7 +277,7 @@ async def _list_removals(
         )
         # A topic that its residency forbids here can't be filled again, so it is deleted only to remove an erased key.
         if name in step.residency.forbidden and (removal is None or removal.needs_replacement):
-            if topic.key_removal:  # no worker brings the tombstone, or fills the topic again
+            if topic.key_removal and not step.is_failing_over:  # no worker brings the tombstone, or refills the topic
                 removals[name] = TopicRemoval("a key was erased", True)
         elif removal is not None or name in enlarging_map:
             removals[name] = removal or ENLARGES_MAP

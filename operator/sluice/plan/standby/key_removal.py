@@ -175,7 +175,8 @@ def decide_key_removal(topic: StandbyTopic, progress: KeyRemovalProgress, now: d
     if not progress.keys:  # the archive has forgotten the key, so no search can prove that it is gone
         return replace(topic, key_removal=KeyRemoval.REFILLING)
     if all(search.is_clean for search in searches):
-        return replace(topic, erasures=progress.erasures, key_removal=None)
+        later_keys = tuple(key for key in topic.erased_keys if key.erasures > progress.erasures)
+        return replace(topic, erasures=progress.erasures, key_removal=None, erased_keys=later_keys)
     if any(search.awaits_tombstone and search.is_final for search in searches):
         return replace(topic, key_removal=KeyRemoval.REFILLING)
     if now - progress.advanced >= _PROGRESS_WITHIN:

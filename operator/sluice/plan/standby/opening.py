@@ -63,8 +63,8 @@ def refuse_erased_keys(names: Sequence[str]) -> str:
     """The sentences of a standby that can't open, because only the archive could help to remove these topics' keys."""
     return (
         f"Meanwhile, it doesn't open, because {name_items('topic', names)} may contain an erased key. To open it"
-        f' without the records of such a topic, delete the topic on the standby, or add "{LEFT_BEHIND}<name>" to'
-        " spec.restoreFrom.allowMissing, so that Sluice deletes it"
+        f' with such a topic, add "{LEFT_BEHIND}<name>" to spec.restoreFrom.allowMissing, and then repeat the Erasure'
+        " for this cluster. To open it without the topic, delete the topic on the standby"
     )
 
 

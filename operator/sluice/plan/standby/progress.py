@@ -29,7 +29,7 @@ class StandbyProgress:
         mixed: the topics to which a client of the standby has written.
         without_tail: the topics to which a failover has yet to append the tail of its restore point.
         kept: the topics that have left the archive without a confirmation from the primary.
-        erasing: the topics that may still contain an erased key, so that no promotion may open them.
+        erasing: the topics that may still contain an erased key, and that a promotion waits for.
     """
 
     commit: int | None
@@ -122,7 +122,7 @@ def assess_progress(
         gaps=gaps,
         mixed=sorted(name for name, topic in record.topics.items() if topic.has_other_records),
         kept=sorted(name for name, topic in record.topics.items() if topic.archived_until),
-        erasing=sorted(name for name, topic in record.topics.items() if topic.key_removal),
+        erasing=sorted(name for name, topic in record.topics.items() if topic.key_removal and name not in given_up),
     )
 
 

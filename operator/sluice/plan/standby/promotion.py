@@ -29,9 +29,9 @@ _RENEW_REQUEST_MS: Final = 120_000
 _HOW_TO_HURRY: Final = (
     f'To continue with an incomplete topic instead, add "{LEFT_BEHIND}<name>" to spec.restoreFrom.allowMissing'
 )
-_HOW_TO_DROP: Final = (
-    f'If you add "{LEFT_BEHIND}<name>" to spec.restoreFrom.allowMissing for a topic that may contain an erased key,'
-    " Sluice deletes all of that topic's records on the standby instead of waiting"
+_HOW_TO_KEEP_KEY: Final = (
+    f'To open a topic that may still contain an erased key, add "{LEFT_BEHIND}<name>" to'
+    " spec.restoreFrom.allowMissing. You then have to repeat the Erasure for this cluster"
 )
 _HOW_TO_CANCEL: Final = "To cancel the switchover and reopen the primary, remove spec.restoreFrom.promote"
 
@@ -273,7 +273,7 @@ def _decide_failover(
     if progress.filling or progress.without_tail:
         message += f". {_HOW_TO_HURRY}"
     if progress.erasing:
-        message += f". {_HOW_TO_DROP}"
+        message += f". {_HOW_TO_KEEP_KEY}"
     return PromotionDecision(action, message)
 
 

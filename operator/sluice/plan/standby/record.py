@@ -37,6 +37,25 @@ class KeyRemoval(StrEnum):
 
 
 @dataclass(frozen=True)
+class KeyFingerprint:
+    """An erased key, in a form by which Sluice recognizes a repetition of its Erasure.
+
+    Attributes:
+        erasures: the key is among this many of the archive's erased keys, counted from the first.
+        plan_hash: the hash of the Erasure's plan.
+        noticed: when the standby learned of the Erasure.
+        value: the HMAC of the key's digest under ``salt``, computed with the secret that ``secret_id`` identifies.
+    """
+
+    erasures: int
+    plan_hash: str
+    noticed: str
+    salt: str
+    secret_id: str
+    value: str
+
+
+@dataclass(frozen=True)
 class StandbyTopic:
     """A topic of the standby, which is a copy of the primary's topic with the id ``source_id``.
 
@@ -49,6 +68,7 @@ class StandbyTopic:
         ends_at_point: it contains an application's state, so it is copied only up to the newest restore point.
         archived_until: if it has left the archive, the last commit that follows it; otherwise 0.
         key_removal: set while it may contain an erased key.
+        erased_keys: the fingerprints of those keys.
         residency: the regions that the primary last allowed, for when the topic has left the archive.
     """
 
@@ -67,6 +87,7 @@ class StandbyTopic:
     archived_until: int = 0
     key_removal: KeyRemoval | None = None
     residency: tuple[str, ...] = ()
+    erased_keys: tuple[KeyFingerprint, ...] = ()
 
     @property
     def places(self) -> list[TopicPartition]:

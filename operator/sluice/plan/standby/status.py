@@ -102,8 +102,8 @@ def warn_of_exempt_topics(names: Collection[str]) -> list[str]:
     """A warning about copied topics in ``allowMissing``, where an entry may be left from another purpose."""
     message = (
         f"spec.restoreFrom.allowMissing lists the copied {name_items('topic', sorted(names))}, so even a switchover may"
-        " miss the last records and committed offsets. A failover gives up such a topic, and deletes its records if"
-        " Sluice is removing an erased key from it. Remove each such entry, unless the brokers write to the topic"
+        " miss the last records and committed offsets. A failover gives up such a topic, and doesn't wait until"
+        " an erased key has left it. Remove each such entry, unless the brokers write to the topic"
     )
     return [message] if names else []
 

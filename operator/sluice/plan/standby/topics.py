@@ -143,7 +143,7 @@ def decide_removal(
     """The reason to delete the standby's copy of a topic, or None to keep it.
 
     ``removed`` are the ids of the topics that the primary has confirmed to be gone or no longer archived. ``given_up``
-    are the names of those that a failover may open without their records.
+    are the names of those that a failover opens as they are, even with an erased key.
 
     ``wanted`` is the topic in the restore point of the commit ``newest``, and ``found`` is the topic in the standby's
     Kafka. Each is None if the topic isn't there. The second field of a `TopicRemoval` says whether it is urgent, which
@@ -158,8 +158,7 @@ def decide_removal(
     if found is None or found.id != topic.target_id:
         return TopicRemoval("it was deleted on the standby", True, needs_replacement=False)
     if topic.name in given_up:
-        reason = "it may contain an erased key, and the failover doesn't wait for it"
-        return TopicRemoval(reason, True, needs_replacement=False) if topic.key_removal else None
+        return None
     if topic.key_removal is KeyRemoval.REFILLING:
         return TopicRemoval("a key was erased", True)
     if wanted is None:

@@ -7,8 +7,8 @@ from datetime import timedelta
 
 from sluice.api.erasure import SECRET_TYPE
 from sluice.api.objects import Key
-from sluice.engine.erasure.key import HMAC_SECRET
 from sluice.engine.erasure.reconciler import ErasureReconciler
+from sluice.engine.runtime.erasure_hmac import HMAC_SECRET
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler

@@ -273,7 +273,7 @@ async def delete_people(world):
 @pytest.mark.parametrize("remedy", [give_up_people, delete_people])
 @pytest.mark.parametrize("loss", [lose_bucket, replace_primary])
 @story
-async def test_a_standby_that_cannot_follow_its_archive_opens_only_without_the_topic_of_an_erased_key(
+async def test_a_standby_that_cannot_follow_its_archive_opens_with_an_erased_key_only_if_the_topic_is_given_up(
     world, loss, remedy
 ):
     await copy_people(world)
@@ -288,6 +288,7 @@ async def test_a_standby_that_cannot_follow_its_archive_opens_only_without_the_t
     await advance(world, 1, workers=False)
     await pass_time(world, 60)
     result = await advance(world, 2, workers=False)
-    assert (result["phase"], "people" in world.kafka.topics) == ("Abandoned", False)
+    assert (result["phase"], "people" in world.kafka.topics) == ("Abandoned", remedy is give_up_people)
+    assert ("Repeat these Erasures" in result["message"]) == (remedy is give_up_people)
     assert "topic people" in str(result["warnings"])
     assert read_records(world.kafka) == read_records(world.primary)
