@@ -175,6 +175,10 @@ async def _sample_offsets(snapshot: KafkaSnapshot, watched: Collection[WatchedOf
         if offset.group:
             by_group.setdefault(offset.group, []).append(offset.place)
     ends, commits = await asyncio.gather(admin.each_latest_offset(places, topics), admin.each_group_offsets(by_group))
+    # A deleted topic's partitions have no leader. Without any other offset, the cluster would seem to be idle.
+    failures = [error for error in ends.errors.values() if error.code != "LEADER_NOT_AVAILABLE"]
+    if failures and not ends.found:
+        raise failures[0]
     offsets = {WatchedOffset(place): end for place, end in ends.found.items()}
     for group, committed in commits.found.items():
         offsets |= {WatchedOffset(place, group): offset for place, offset in committed.items() if place in ends.found}
