@@ -96,6 +96,7 @@ async def decide_upgrade_step(
         retry=cluster.annotations.get(RETRY_ANNOTATION) or None,
         permission=restart_permission(cluster, now),
         vetoes=list_restart_vetoes(observed, kafka, cold),
+        has_probe=cluster.spec.probe.enabled,
         measured_before=read_probe(now - _BASELINE) if read_probe and view.stale and is_before_canary else {},
         leftover=[_observe_pod(objects, node) for node in view.leftover],
         returning=returning,

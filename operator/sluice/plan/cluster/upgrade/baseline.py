@@ -64,10 +64,19 @@ def _median_millis(measured: Iterable[ProbeResults]) -> dict[str, int]:
     return {name: round(median(values) * 1000) for name, values in seconds.items() if len(values) >= ENOUGH}
 
 
-def needs_samples(baseline: UpgradeBaseline | None, policy: Upgrade, now: datetime) -> bool:
-    """Whether the cluster has to be sampled before the first broker restarts, because a soak will need the result."""
+def has_own_latencies(baseline: UpgradeBaseline | None, brokers: Iterable[int]) -> bool:
+    """Whether the baseline has the latency of the probe's last operation, and so of all, through each broker."""
+    known = recall_own_latencies(baseline)
+    return all("end_to_end" in known.get(broker, {}) for broker in brokers)
+
+
+def needs_samples(baseline: UpgradeBaseline | None, policy: Upgrade, now: datetime, *, awaits_probe: bool) -> bool:
+    """Whether the cluster has to be sampled before the first broker restarts, because a soak will need the result.
+
+    ``awaits_probe``: the probe is turned on, but the baseline doesn't have its latencies yet.
+    """
     has_soak = policy.soak_seconds or policy.canary.soak_seconds or any(one.soak_seconds for one in policy.canary.steps)
-    if not seconds_of_client_baseline(policy) and not (has_soak and policy.analysis.load.enabled):
+    if not seconds_of_client_baseline(policy) and not (has_soak and (policy.analysis.load.enabled or awaits_probe)):
         return False
     sampled_at = baseline.sampled_at if baseline else None
     return sampled_at is None or now - datetime.fromisoformat(sampled_at) > _FRESH_FOR

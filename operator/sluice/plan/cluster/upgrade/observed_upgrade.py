@@ -22,6 +22,7 @@ class ObservedUpgrade:
         accept: the value of the annotation that accepts the failures of clients.
         permission: whether nodes may restart for a new Sluice release alone.
         vetoes: reasons to delay restarts briefly, by node id.
+        has_probe: the probe is turned on.
         measured_before: the probe's recent results, if no broker has been upgraded yet.
         leftover: nodes that run but get no updates, such as those of a removed pool.
         returning: the name of a node that is ready after a requested restart, but may still be catching up.
@@ -40,6 +41,7 @@ class ObservedUpgrade:
     retry: str | None = None
     permission: RestartPermission = ALWAYS
     vetoes: Mapping[int, str] = field(default_factory=dict)
+    has_probe: bool = False
     measured_before: Mapping[int, ProbeResults] = field(default_factory=dict)
     leftover: Sequence[UpgradeNode] = ()
     returning: str | None = None

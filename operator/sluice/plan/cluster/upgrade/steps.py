@@ -23,7 +23,11 @@ from sluice.api.upgrade import Upgrade, UpgradeCause, UpgradePhase, UpgradeStatu
 from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState, find_lagging_nodes
 from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait, plan_restart
 from sluice.plan.cluster.upgrade import baseline
-from sluice.plan.cluster.upgrade.client_samples import ENOUGH_SAMPLED_SECONDS, seconds_of_client_baseline
+from sluice.plan.cluster.upgrade.client_samples import (
+    ENOUGH_SAMPLED_SECONDS,
+    count_sampled_seconds,
+    seconds_of_client_baseline,
+)
 from sluice.plan.cluster.upgrade.health_analysis import (
     describe_lagging_nodes,
     describe_sick_leaders,
@@ -309,14 +313,21 @@ def _sample_baseline(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgr
     """The next step of sampling the cluster before the first broker gets the change; None if the node may restart."""
     if has_changed_broker(state.members) or state.is_cluster_broken:
         return None
-    if not baseline.needs_samples(record.baseline, policy, now):
-        return None
     _, brokers = find_compared_brokers(state.members)
+    awaits_probe = state.has_probe and not baseline.has_own_latencies(record.baseline, brokers)
+    if not baseline.needs_samples(record.baseline, policy, now, awaits_probe=awaits_probe):
+        return None
     client_seconds = seconds_of_client_baseline(policy) if len(brokers) > 1 else 0
-    if not baseline.has_enough_samples(state.samples, client_seconds):
+    with_latencies = baseline.add_latencies(record.baseline, state.measured_before)
+    # The probe of an operator that has just started needs a few rounds, also if there are no clients to sample.
+    is_probe_done = (
+        not awaits_probe
+        or baseline.has_own_latencies(with_latencies, brokers)
+        or count_sampled_seconds(state.samples) >= ENOUGH_SAMPLED_SECONDS
+    )
+    if not (is_probe_done and baseline.has_enough_samples(state.samples, client_seconds)):
         why = "Sluice is measuring the nodes and their clients for up to a minute, before it restarts the canary"
         return SampleBaseline(why, client_seconds=client_seconds)
-    with_latencies = baseline.add_latencies(record.baseline, state.measured_before)
     sampled = baseline.add_samples(with_latencies, state.samples, state.members, client_seconds, now)
     return RecordUpgrade(record.model_copy(update={"baseline": sampled}), "")
 
