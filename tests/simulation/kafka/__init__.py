@@ -81,6 +81,7 @@ metadata restored and disk full.
 - ``unreachable``; ``offline``: a set of (topic, partition) without a leader; ``refuses``: error names by API, such as
   ``{"DeleteRecords": "POLICY_VIOLATION"}``; ``throttles``: True, or how many more Fetches get no partitions and
   ``throttle_ms``; ``unsupported`` (names of APIs) and ``max_versions`` (by name), which count for new connections.
+- ``delayed_apis``: names of APIs whose requests get no response for as long as they are listed.
 - ``protected_settings``: keys that a policy refuses in new and changed topics; ``hidden_topics``: unknown to Metadata.
 - ``copies_slowly``: a reassignment that adds replicas runs until ``finish_reassignments()``; else it ends at once.
   ``finish_reassignment(partition)`` ends one. ``partition.extra_bytes`` gives a partition a size without records.

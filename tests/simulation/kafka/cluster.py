@@ -145,6 +145,7 @@ class Kafka(
         self.compares_epochs = False
         self.encodes_listed_users = False
         self.refuses = {}
+        self.delayed_apis = set()
         self.offline = set()
         self.protected_settings = set()
         self.hidden_topics = set()

@@ -49,6 +49,8 @@ class Partition:
         """The time of the first write that a follower in sync hasn't fetched."""
         self.unreplicated = 0
         """The number of records beyond ``end`` that only the leader has."""
+        self.trickled = 0
+        """The number of those records that its followers have copied after all, too slowly to get in sync."""
         self.extra_bytes = 0
         """Room that it takes on a disk besides its batches, so that a test needs no gigabytes of records."""
         self.elected = replicas[0]
@@ -105,7 +107,7 @@ class Partition:
             return self.start
         if node == self.elected:
             return self.end + self.unreplicated
-        end, missing = self.end, self.behind.get(node, 0)
+        end, missing = self.end + self.trickled, self.behind.get(node, 0)
         for batch in reversed(self.batches):
             if missing <= 0:
                 break

@@ -26,6 +26,7 @@ from sluice.kafka.record_errors import ReplayError
 from sluice.kafka.wire.connection import Connection
 from sluice.kafka.wire.incoming import ConnectionLostError
 from tests.simulation.kafka.answers import list_versions
+from tests.simulation.kafka.answers.calls import HANDLERS
 from tests.simulation.kafka.answers.records import is_worth_waiting
 from tests.simulation.kafka.errors import CODES
 from tests.simulation.kafka.open_listeners import ON_LISTENER
@@ -190,6 +191,8 @@ class _Session:
         """A broker's reply. Raises OSError if the connection is lost."""
         kafka = self.kafka
         await asyncio.sleep(kafka.latency() if kafka.latency else 0)
+        while HANDLERS[request.API_KEY].api in kafka.delayed_apis:  # noqa: ASYNC110 - tests change the set directly
+            await asyncio.sleep(1)
         if request.API_KEY == FetchRequest.API_KEY and is_worth_waiting(kafka, request):
             await asyncio.sleep(request.max_wait_ms / 1000)
         if not self.reaches(node):

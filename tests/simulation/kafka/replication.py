@@ -77,7 +77,7 @@ class ReplicationActs:
         if leader != partition.elected:
             partition.last_leader, partition.elected = partition.elected, leader
             partition.leader_epoch += 1
-            partition.unreplicated, partition.unfetched_since = 0, None
+            partition.unreplicated, partition.trickled, partition.unfetched_since = 0, 0, None
         if leader is None and serving and partition.topic.setting("unclean.leader.election.enable").lower() == "true":
             self.elect_any_replica(partition)
 
@@ -131,7 +131,10 @@ class ReplicationActs:
         if partition.leader is None:
             return
         is_pending = self.awaits_followers(partition) or len(partition.isr) < partition.min_isr
-        partition.unreplicated = partition.unreplicated + 1 if is_pending else 0
+        if is_pending:
+            partition.unreplicated += 1
+        else:
+            partition.unreplicated = partition.trickled = 0
 
     def shrink_isrs(self):
         """Drop the followers that haven't fetched a write for too long. In an idle partition, they remain in sync."""

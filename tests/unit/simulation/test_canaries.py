@@ -3,6 +3,7 @@
 import pytest
 
 from tests.simulation.history import story
+from tests.simulation.subjects.operations.cluster import PROMPTLY, SAMPLE_INTERVAL, SAMPLING
 
 
 def _list_setbacks(simulation):
@@ -47,6 +48,40 @@ def test_a_pause_has_a_deadline_only_for_failed_logins_and_silence(change, is_ro
     with story("operations", 1) as simulation:
         simulation.verdicts.pause_for_clients(change=change, ending="deadline")
         assert ("UpgradeRolledBack" in _list_setbacks(simulation)) == is_rolled_back
+
+
+@pytest.mark.parametrize(("change", "soak"), [("silent partition", 60), ("old TLS", 300)])
+def test_a_pause_ends_in_a_rollback_although_the_refused_producer_has_given_up(change, soak):
+    with story("operations", 1) as simulation:
+        simulation.verdicts.give_up_in_pause(change=change, soak=soak, patience=90)
+        assert _list_setbacks(simulation) == {"ClientsFailing", "UpgradeRolledBack"}
+
+
+@pytest.mark.parametrize(("change", "soak"), [("record size", 1), ("old TLS", 20), (None, 1)])
+def test_a_soak_of_seconds_ends_in_a_verdict(change, soak):
+    with story("operations", 1) as simulation:
+        simulation.verdicts.soak_briefly(change=change, soak=soak)
+        assert ("UpgradeRolledBack" in _list_setbacks(simulation)) == bool(change)
+
+
+@pytest.mark.parametrize(("fault", "since"), [("errors", "change"), ("no response", "change"), ("no response", "soak")])
+def test_counters_roll_a_canary_back_although_offsets_cannot_be_read(fault, since):
+    with story("operations", 1) as simulation:
+        simulation.verdicts.hide_offsets(fault=fault, since=since, change="record size")
+        assert "UpgradeRolledBack" in _list_setbacks(simulation)
+
+
+@pytest.mark.parametrize("since", ["change", "soak"])
+def test_offsets_that_cannot_be_read_are_not_taken_for_an_idle_cluster(since):
+    with story("operations", 1) as simulation:
+        simulation.verdicts.hide_offsets(fault="errors", since=since, change=None)
+        assert not any("no client" in notice.text for notice in simulation.notices)
+
+
+def test_the_busy_topic_among_many_judges_the_canary_of_a_cluster_that_has_grown():
+    with story("operations", 1) as simulation:
+        simulation.verdicts.refuse_among_many_topics(change="request limit", has_grown=True)
+        assert "UpgradeRolledBack" in _list_setbacks(simulation)
 
 
 @pytest.mark.parametrize("sequel", ["load", "upgrade"])
@@ -122,3 +157,25 @@ def test_a_broker_that_was_always_different_is_compared_with_itself(skew, node, 
     with story("operations", 1) as simulation:
         simulation.soaks.upgrade_skewed_broker(skew=skew, node=node, is_bad=is_bad)
         assert ("UpgradeRolledBack" in _list_setbacks(simulation)) == is_bad
+
+
+@pytest.mark.parametrize("upgrade", ["default", "no check of clients", "only the probe"])
+def test_a_new_operator_measures_a_slow_broker_before_the_change(upgrade):
+    with story("operations", 1) as simulation:
+        simulation.soaks.upgrade_skewed_broker(
+            skew="slower", node=1, is_bad=False, upgrade=upgrade, is_new_operator=True
+        )
+        assert not _list_setbacks(simulation)
+
+
+def test_a_probe_that_rarely_runs_delays_a_change_by_a_minute_at_most():
+    with story("operations", 1) as simulation:
+        cluster = simulation.cluster
+        cluster.begin_episode()
+        simulation.probe.turn_on(intervalSeconds=3600)
+        put_back = cluster.change_revision()
+        cluster.apply()
+        assert cluster.pass_time(SAMPLING + PROMPTLY, until=lambda: cluster.restarts, jumps=(SAMPLE_INTERVAL,))
+        simulation.probe.turn_off()
+        put_back()
+        cluster.end_episode()

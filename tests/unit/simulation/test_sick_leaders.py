@@ -41,6 +41,35 @@ def test_sluice_restarts_a_sick_leader_once_wherever_it_dies(seed, death):
         assert len(simulation.stops.all) == len(simulation.get_status(CLUSTER)["sickLeaderStops"]) == 1
 
 
+@pytest.mark.parametrize(("seed", "death"), [(WITH_PROBE, None), (WITHOUT_PROBE, 2)])
+def test_a_sick_leader_that_sluice_may_stop_is_the_first_to_get_a_change(seed, death):
+    with story("sickness", seed) as simulation:
+        simulation.sick.cure_by_change(broker=1, death=death)
+        assert [stop.node for stop in simulation.stops.all].count(1) == 1
+        assert "sickLeaderStops" not in simulation.get_status(CLUSTER)
+
+
+def test_by_default_a_change_does_not_stop_a_sick_leader():
+    with story("sickness", WITHOUT_PROBE) as simulation, simulation.sick.episode():
+        simulation.sick.make_sick(1)
+        simulation.sick.change_brokers()
+        simulation.cluster.run_for(300)
+        assert 1 not in [stop.node for stop in simulation.stops.all]
+
+
+def test_a_leader_that_serves_its_followers_only_a_trickle_is_restarted():
+    with story("sickness", WITHOUT_PROBE) as simulation:
+        simulation.sick.serve_trickle(broker=1)
+        assert [stop.node for stop in simulation.stops.automatic] == [1]
+
+
+@pytest.mark.parametrize("newcomer", ["idle", "empty"])
+def test_a_new_broker_among_its_followers_does_not_hide_a_sick_leader(newcomer):
+    with story("sickness", WITHOUT_PROBE) as simulation:
+        simulation.sick.sicken_grown_cluster(broker=1, brokers=6, newcomer=newcomer)
+        assert [stop.node for stop in simulation.stops.automatic] == [1]
+
+
 @pytest.mark.parametrize(("seed", "end"), [(WITH_FOUR_BROKERS, "request"), (WITHOUT_PROBE, "spec"), (9, "need")])
 def test_a_broker_that_relapses_stays_stopped_until_it_is_wanted(seed, end):
     with story("sickness", seed) as simulation:

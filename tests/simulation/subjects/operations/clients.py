@@ -40,6 +40,7 @@ class Producer:
     Attributes:
         shares: the weight of the partitions that each broker is meant to lead, where it isn't 1.
         burst_seconds: if set, it writes all records of such a period at the period's end.
+        patience: the seconds for which it bears a refusal. It then exits, so that brokers have nothing to refuse.
     """
 
     topic: str
@@ -47,6 +48,7 @@ class Producer:
     stalls: bool = False
     shares: dict | None = None
     burst_seconds: int | None = None
+    patience: float = math.inf
 
 
 @dataclass
@@ -94,6 +96,15 @@ class Clients(Subject):
         self._topics.append(topic)
         self.producers.append(Producer(topic, **fields))
 
+    def add_idle_topics(self, number):
+        """Add empty topics whose names come before those of the producers' topics, which get a size."""
+        for producer in self.producers:
+            self._kafka.topics[producer.topic].partitions[0].extra_bytes = 2**20
+        brokers = self._cluster.list_brokers()
+        for index in range(number):
+            self._kafka.create_topic(f"idle-{index}", placements=self._place([brokers[index % len(brokers)]]))
+            self._topics.append(f"idle-{index}")
+
     def find_consumer(self, coordinator):
         return next(one for one in self.consumers if self._kafka.find_coordinator(one.group) == coordinator)
 
@@ -120,6 +131,7 @@ class Clients(Subject):
         self._played_until = now
         for producer in self.producers:
             self._produce(producer, since, now)
+        self.producers = [producer for producer in self.producers if producer.patience > 0]
         for consumer in self.consumers:
             if now > consumer.silent_until:
                 self._commit(consumer)
@@ -132,6 +144,8 @@ class Clients(Subject):
         partitions = self._kafka.topics[producer.topic].partitions
         available = [one for one in partitions if len(one.isr) >= one.min_isr]
         writable = [one for one in available if self._serves(one.leader, producer, PRODUCERS)]
+        if writable != available:
+            producer.patience -= now - since
         if producer.stalls and writable != partitions:
             return
         seconds = now - since

@@ -19,6 +19,7 @@ _UPGRADES = {
     "default": {},
     "no canary soak": {"canary": {"soakSeconds": 0}},
     "no check of clients": {"analysis": {"clients": {"enabled": False}}},
+    "only the probe": {"analysis": {"clients": {"enabled": False}, "load": {"enabled": False}}},
 }
 
 
@@ -84,9 +85,21 @@ class Soaks(Subject):
         cluster.require("an eviction rolls nothing back", cluster.read_upgrade()["phase"] == "Complete")
         cluster.end_episode()
 
-    @action(5, is_epilogue=True, skew=_SKEWS, node=(0, 1, 100), is_bad=(False, False, True), upgrade=_UPGRADES)
-    def upgrade_skewed_broker(self, skew, node, is_bad, upgrade="default"):
-        """A bad change makes the broker much worse than it was, and leaves the other brokers as they were."""
+    @action(
+        5,
+        when=lambda _, skew, upgrade="default", **__: skew == "slower" or upgrade != "only the probe",
+        is_epilogue=True,
+        skew=_SKEWS,
+        node=(0, 1, 100),
+        is_bad=(False, False, True),
+        upgrade=_UPGRADES,
+        is_new_operator=(False, True),
+    )
+    def upgrade_skewed_broker(self, skew, node, is_bad, upgrade="default", is_new_operator=False):
+        """A bad change makes the broker much worse than it was, and leaves the other brokers as they were.
+
+        A new operator has measured nothing when it sees the change, as after an upgrade of Sluice.
+        """
         cluster, probe, (usual, before, worse) = self._cluster, self.simulation.probe, _SKEWS[skew]
         cluster.begin_episode(brokers=1)
         cluster.nodes.usual = Behavior(**usual, skew={node: before})
@@ -94,6 +107,8 @@ class Soaks(Subject):
             probe.turn_on()
         cluster.pass_time(60, jumps=(6 if "latency" in usual else 60,))
         put_back = cluster.change_revision(Behavior(**usual, skew={node: worse if is_bad else before}))
+        if is_new_operator:
+            self.simulation.start_operator()
         cluster.apply(upgrade=_UPGRADES[upgrade])
         cluster.pass_time(1)
         promise = "a broker is compared with itself before the change"

@@ -17,6 +17,9 @@ DEATHS = (None, None, None, None, "3 writes", "8 writes", "14 writes", "25s", "7
 _SOAKS = (60, 60, 60, 150)
 _DEADLINE = 240
 _EITHER = (False, True)
+_MANY_TOPICS = 120
+_FEWEST_SAMPLED_SECONDS = 3 * SAMPLE_INTERVAL
+"""A refusal has to show in each third of a soak, so a shorter soak takes this long to fail."""
 
 
 class BadChange(NamedTuple):
@@ -60,6 +63,7 @@ DOUBTFUL = {
     "unread partition": BadChange(Refusal(None, CONSUMERS), (_GROUP,)),
 }
 """A refusal alone, or a silence on the canary alone."""
+_OF_PRODUCERS = [name for name, change in FATAL.items() if change.refusal.stops == PRODUCERS]
 _WITH_DEADLINE = ("failed logins", "silent partition", "unread partition")
 _RESTART_ERRORS = {
     "UNKNOWN_LEADER_EPOCH": "Fetch",
@@ -154,7 +158,91 @@ class Verdicts(Subject):
             self._watch(promise, lambda: cluster.read_upgrade()["phase"] == "Complete", self._patience + PROMPTLY)
             self.finish_upgrade(may_have_paused=False)
 
+    @action(2, is_epilogue=True, change=(None, None, None, *_OF_PRODUCERS), soak=(1, 10, 20))
+    def soak_briefly(self, change, soak):
+        """The soak has time for only a few samples. Groups may commit nothing for longer, so only producers fail."""
+        self.begin_episode()
+        self.start(Behavior(refusal=FATAL[change].refusal if change else None), soak)
+        self.require_verdict(ROLLED_BACK if change else PASSED, "even the shortest soak ends in the right verdict")
+        if change:
+            self.finish_rollback()
+        else:
+            self.finish_upgrade(may_have_paused=False)
+
+    @action(1, is_epilogue=True, change=_OF_PRODUCERS, has_grown=_EITHER)
+    def refuse_among_many_topics(self, change, has_grown):
+        """There are more topics than Sluice samples. A cluster that ``has_grown`` has got brokers without clients."""
+        cluster, size = self._cluster, self._cluster.pools["brokers"]["replicas"]
+        self.begin_episode()
+        self._clients.add_idle_topics(_MANY_TOPICS)
+        if has_grown:
+            cluster.begin_episode(brokers=size + 2)
+        self.start(Behavior(refusal=FATAL[change].refusal))
+        self.require_verdict(ROLLED_BACK, "the busy topics of a large cluster judge its canary")
+        self._require_words(FATAL[change].words)
+        self.finish_rollback()
+
     # Pauses
+
+    @action(
+        2.5,
+        is_epilogue=True,
+        change=("silent partition", "silent partition", "old TLS", "request limit"),
+        soak=(60, 300),
+        patience=(90, 130),
+        death=(None, None, "170s"),
+    )
+    def give_up_in_pause(self, change, soak, patience, death=None):
+        """The refused producer exits. Brokers then count no refusal, and its whole topic is as silent as a job's."""
+        cluster = self._cluster
+        self.begin_episode(death, patience=patience)
+        self.start(Behavior(refusal=(DOUBTFUL | FATAL)[change].refusal), soak)
+        promise = "a pause doesn't end because the outage has grown, or because a refused client has given up"
+        self._watch(promise, lambda: self.read_verdict() in (PASSED, ROLLED_BACK), self._patience + _DEADLINE + 60)
+        cluster.require(promise, self.read_verdict() == ROLLED_BACK)
+        self._require_words([PAYMENTS])
+        self.finish_rollback()
+
+    @action(
+        2.5,
+        is_epilogue=True,
+        fault=("errors", "no response"),
+        since=("change", "soak"),
+        change=(None, None, "record size", "session limit"),
+    )
+    def hide_offsets(self, fault, since, change):
+        """Brokers don't report offsets to Sluice. Their counters can still be read."""
+        cluster = self._cluster
+        self.begin_episode()
+        if since == "change":
+            self._hide_offsets(fault)
+        self.start(Behavior(refusal=FATAL[change].refusal if change else None))
+        self._hide_offsets(fault)
+        if change:
+            self.require_verdict(ROLLED_BACK, "the counters judge a canary even if offsets can't be read")
+        elif since == "change":
+            self.require_verdict(PASSED)
+            report = cluster.read_upgrade()["clients"]
+            cluster.require("a check without offsets is reported as such", "only the counters" in report, report)
+        else:
+            self._require_lasting_pause("a soak waits for offsets that it could read before", self._patience)
+            self._require_words(["offsets can't be read"])
+        self._show_offsets()
+        if change:
+            self.finish_rollback()
+        else:
+            self._require_going_on("a soak ends when the offsets can be read again")
+            self.finish_upgrade(may_have_paused=False)
+
+    def _hide_offsets(self, fault):
+        if fault == "errors":
+            self.simulation.kafka.refuses["ListOffsets"] = "UNKNOWN_SERVER_ERROR"
+        else:
+            self.simulation.kafka.delayed_apis.add("OffsetFetch")
+
+    def _show_offsets(self):
+        self.simulation.kafka.refuses.pop("ListOffsets", None)
+        self.simulation.kafka.delayed_apis.clear()
 
     @action(5, is_epilogue=True, change=DOUBTFUL, ending=("recovery", "deadline", "deadline", "switch"), death=DEATHS)
     def pause_for_clients(self, change, ending, death=None):
@@ -424,7 +512,8 @@ class Verdicts(Subject):
     @property
     def _patience(self):
         """The seconds in which a verdict is due. An operator that dies may have to measure again."""
-        return self._soak * (2 if self._death else 1) + PROMPTLY
+        timeouts = PROMPTLY if self.simulation.kafka.delayed_apis else 0  # each sample waits for its timeout
+        return max(self._soak, _FEWEST_SAMPLED_SECONDS) * (2 if self._death else 1) + timeouts + PROMPTLY
 
     def _watch(self, promise, until, seconds):
         self._cluster.expect(promise, until, seconds, jump=SAMPLE_INTERVAL)

@@ -9,12 +9,14 @@ from contextlib import contextmanager
 from tests.simulation.kubernetes.evictions import evict, may_evict
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.operations.probe import PROBE_TOPIC
 from tests.simulation.subjects.production.requests import run_node_command
 from tests.simulation.subjects.sickness.producers import TOPIC
 
 SICK_OPTION = "-Drefuse.followers=true"
 _BROKERS = (0, 1, 2)
 _DEATHS = (None, None, None, *range(1, 6))
+_MANY_PARTITIONS = 110
 _OUTAGE_SECONDS = 200
 _NOTICE_SECONDS = 150
 """Kafka's 30 seconds, a minute between reconciliations, and a minute for followers that have just started."""
@@ -41,7 +43,7 @@ class SickLeaders(Subject):
     def upgrade_to_sick_canary(self, remedy, death):
         """The change makes brokers refuse their followers. The user may take it back, or fix it, before Sluice does."""
         with self.episode():
-            group = next(group for group in self._cluster.layout.groups if "broker" in group.roles)
+            group = self._find_group_of_brokers()
             before = dict(group.fields)
             self._stops.is_wanted = lambda _: True
             self._producers.makes_sick = _has_option
@@ -146,6 +148,64 @@ class SickLeaders(Subject):
             self.make_sick((broker + 1) % len(_BROKERS))
             self._cluster.run_for(_PATIENCE_SECONDS)
 
+    @action(1, is_epilogue=True, broker=_BROKERS, death=_DEATHS)
+    def cure_by_change(self, broker, death):
+        """The spec changes long before Sluice would stop the sick leader by itself."""
+        with self.episode("Restart"):
+            cluster, stops = self._cluster, self._stops
+            node = self.make_sick(broker)
+            count = len(stops.all)
+            self.simulation.operator.writes_left = death
+            self.change_brokers()
+            promise = "if Sluice may stop a sick leader, that broker is the first to get a change"
+            cluster.expect(promise, lambda: len(stops.all) > count, 60)
+            self._expect_writes(30)
+            if stops.all[count].node != node:
+                self.simulation.violate(promise, stops.all[count:])
+
+    @action(1, is_epilogue=True, broker=_BROKERS)
+    def serve_trickle(self, broker):
+        """The followers' lag falls, but so slowly that they would need months."""
+        with self.episode("Restart"):
+            self._producers.trickles = True
+            self.await_unasked_stop(self.make_sick(broker))
+            self._expect_writes(20)
+
+    @action(1, is_epilogue=True, broker=_BROKERS, brokers=(6, 9), newcomer=("idle", "empty"))
+    def sicken_grown_cluster(self, broker, brokers, newcomer):
+        """The cluster grows, and a new broker follows the sick leader. Under all other leaders it is idle, or empty.
+
+        That follower can't show whose fault its lag is, and must not hide the followers that can. An idle one is the
+        only follower of many partitions, which come before the one partition that has other followers.
+        """
+        cluster, producers = self._cluster, self._producers
+        cluster.layout.brokers.replicas += brokers - cluster.layout.count_brokers()
+        with self.episode("Restart"):
+            cluster.expect("the cluster grows", lambda: len(self._kafka.brokers) == brokers and self._is_calm(), 900)
+            *others, new = cluster.list_brokers()
+            leader = others.pop(broker)
+            if newcomer == "idle":
+                placements = [*[[leader, new]] * _MANY_PARTITIONS, [leader, *others[:2]]]
+            else:
+                self._move_replicas_off(new, others)
+                placements = [[leader, others[0], new]]
+            placements.append([others[2], *others[:2]])
+            topic = self._kafka.create_topic("clicks", config={"min.insync.replicas": 2}, placements=placements)
+            producers.topics = [topic.name]
+            self.await_unasked_stop(self.make_sick(broker))
+            # A partition with two replicas accepts writes only when the stopped broker is back.
+            producers.is_busy = lambda one: len(one.replicas) > one.min_isr
+            self._expect_writes(20)
+            producers.topics = [TOPIC]
+            self._kafka.delete_topic(topic.name)
+
+    def _move_replicas_off(self, node, targets):
+        for partition in self._kafka.list_partitions(node):
+            if partition.topic.name != PROBE_TOPIC:
+                target = next(one for one in targets if one not in partition.replicas)
+                self._kafka.reassign(*partition.place, [target if one == node else one for one in partition.replicas])
+        self._kafka.finish_reassignments()
+
     # No leader is sick. `Stops` reports any stop, and any blame.
 
     @action(2, broker=_BROKERS, fault=("frozen", "stalled", "all stalled", "catching up"))
@@ -225,6 +285,11 @@ class SickLeaders(Subject):
         promise = "Sluice stops a sick leader if the spec allows it"
         self._cluster.expect(promise, lambda: [one.node for one in self._stops.automatic[count:]] == [node], seconds)
 
+    def change_brokers(self):
+        """Apply a harmless change that needs a rolling restart."""
+        self._stops.is_wanted = lambda _: True
+        self._set_option(self._find_group_of_brokers(), "-Drefuse.followers=false")
+
     def request_restart(self, node):
         process = self._cluster.nodes.processes.get(node)
         self._stops.is_wanted = lambda one: one is process
@@ -251,6 +316,9 @@ class SickLeaders(Subject):
         stop = next(one for one in reversed(self._stops.all) if one.node == node and one.at_stake is not None)
         if death is None:
             self._stops.check_event(stop)
+
+    def _find_group_of_brokers(self):
+        return next(group for group in self._cluster.layout.groups if "broker" in group.roles)
 
     def _set_option(self, group, option):
         group.fields = group.fields | {"jvm": {"options": [option, f"-Dchange={self._count_change()}"]}}

@@ -6,6 +6,8 @@ from tests.simulation.subjects.sickness.cluster import STEP_SECONDS
 
 TOPIC = "orders"
 IDLE_TOPIC = "idle"
+_TRICKLE_BACKLOG = 1_000_000
+"""Records. Followers that gain one in each step would need two months for them."""
 
 
 class Producers(Subject):
@@ -15,6 +17,7 @@ class Producers(Subject):
         is_busy: a function of a partition that tells whether producers write to it.
         makes_sick: a function of a process that tells whether it refuses its followers.
         refuses_operator: a broker that refuses its followers refuses all other connections too.
+        trickles: a sick leader has many records that its followers lack, and gives them a few in each step.
         backlogs: the bytes that a follower copies in each step, by partition and follower.
         refused_since: the time of the first refused write of the present outage; None while all writes succeed.
     """
@@ -32,6 +35,7 @@ class Producers(Subject):
         self.is_busy = lambda _: True
         self.makes_sick = lambda _: False
         self.refuses_operator = False
+        self.trickles = False
         self.backlogs = {}
         self.refused_since = None
         self._kafka.stalled_followers.clear()
@@ -83,6 +87,8 @@ class Producers(Subject):
         kafka.shrink_isrs()
         self._drop_late_followers()
         self._copy()
+        if self.trickles:
+            self._trickle()
         busy = [one for name in self.topics for one in kafka.topics[name].partitions if self.is_busy(one)]
         if all([self._write(partition) for partition in busy]):  # noqa: C419 - each partition gets its write
             self.refused_since = None
@@ -100,6 +106,12 @@ class Producers(Subject):
         for process in self._cluster.nodes.processes.values():
             if process.timer is None and process.id not in behind:
                 self._kafka.catch_up(process.id)
+
+    def _trickle(self):
+        for partition in self._kafka.topics[TOPIC].partitions:
+            if partition.leader in self._kafka.refusing_leaders and partition.isr == [partition.leader]:
+                partition.unreplicated = max(partition.unreplicated, _TRICKLE_BACKLOG)
+                partition.trickled += 2  # one more than the leader gets
 
     def _write(self, partition):
         self._kafka.produce_without_waiting(partition)
