@@ -9,12 +9,19 @@ from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import PromotionMode
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.plan_review import ApprovalFlags, approve_plan, format_description
-from sluice.cli.standby.objects import describe_transactions, find_requested_promotion, is_opening, is_spec_processed
+from sluice.cli.standby.objects import (
+    describe_transactions,
+    find_requested_promotion,
+    is_awaiting_approval,
+    is_opening,
+    is_spec_processed,
+)
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.plan.plan_description import PlanDescription
 from sluice.plan.restore.description import describe_restore
 from sluice.plan.standby.description import describe_opening, describe_promotion
+from sluice.plan.standby.open_now import opens_now
 
 
 @with_kubernetes
@@ -68,16 +75,14 @@ def _name_request(cluster: Cluster) -> str:
     if is_opening(cluster):
         return "opening"
     if promotion := find_requested_promotion(cluster):
-        return promotion.mode.lower()
+        return "failover with openNow" if opens_now(promotion) else promotion.mode.lower()
     return "standby" if _is_standby(cluster) else "restore"
 
 
 def _find_waiting_plan(cluster: Cluster) -> str | None:
     """The plan's hash is in the status and the request in the spec, so they match only if the status is current."""
     restore = cluster.status.restore
-    if restore is None or restore.phase is not RestorePhase.AWAITING_APPROVAL or not is_spec_processed(cluster):
-        return None
-    return restore.plan_hash
+    return restore.plan_hash if restore is not None and is_awaiting_approval(cluster) else None
 
 
 def format_restore_plan(cluster: Cluster) -> list[str]:

@@ -88,6 +88,8 @@ class AuditFact(StrEnum):
     """A primary is about to be closed for its standby (`job` is the Archive)."""
     PRIMARY_REOPENED = "PrimaryReopened"
     PRIMARY_REPLACED = "PrimaryReplaced"
+    BREAK_GLASS_EXTENDED = "BreakGlassExtended"
+    """A failover gives up more than when its approvals were skipped (`job` is the standby's MessagingCluster)."""
 
 
 REPLAY_FACTS: Final = frozenset(

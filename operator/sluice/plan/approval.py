@@ -125,7 +125,7 @@ def explain_restored_claim(
             f"{verb.annotation} was ignored: a new {of.kind} has no plan yet. If it needs approval, approve "
             "its plan once it exists"
         )
-    glass = _recorded_glass(annotations)
+    glass = read_recorded_glass(annotations)
     if glass is None or glass.reason != text.strip():
         return None
     return (
@@ -180,19 +180,25 @@ def read_approvals(annotations: Mapping[str, str]) -> Sequence[RecordedApproval]
         return []
 
 
-def broken_glass(annotations: Mapping[str, str], plan_hash: str, before: ReplayApproval | None) -> BrokenGlass | None:
+def broken_glass(
+    annotations: Mapping[str, str], plan_hash: str, before: ReplayApproval | None, extended: Collection[str] = ()
+) -> BrokenGlass | None:
     """The recorded break-glass (a start without approvals) that applies to this plan; None if there is none.
 
     One from before planning counts only for the first plan. ``before``, the approval so far, shows which that was.
+    One for any of the ``extended`` plans counts for this plan too.
     """
-    glass = _recorded_glass(annotations)
+    glass = read_recorded_glass(annotations)
     if glass is None:
         return None
     known = glass.plan_hash or (before.plan_hash if before is not None else plan_hash)
-    return BrokenGlass(user=glass.user, reason=glass.reason, at=glass.at) if known == plan_hash else None
+    if known != plan_hash and known not in extended:
+        return None
+    return BrokenGlass(user=glass.user, reason=glass.reason, at=glass.at)
 
 
-def _recorded_glass(annotations: Mapping[str, str]) -> RecordedGlassBreak | None:
+def read_recorded_glass(annotations: Mapping[str, str]) -> RecordedGlassBreak | None:
+    """The break-glass that admission has recorded in these annotations, for whichever plan; None if there is none."""
     try:
         return RecordedGlassBreak.model_validate_json(annotations.get(GLASS_BROKEN_BY) or "")
     except ValidationError:
@@ -229,6 +235,8 @@ def decide_approval(
     plan_hash: str,
     before: ReplayApproval | None,
     of: Kind = REPLAY_JOB,
+    *,
+    extended: Collection[str] = (),
 ) -> ApprovalRuling:
     """Decide whether a job's plan has enough approvals, or a break-glass, to begin.
 
@@ -238,6 +246,7 @@ def decide_approval(
         plan_hash: the plan that would be carried out.
         before: the approval in the job's status, which stays valid for the same plan.
         of: the object's kind.
+        extended: earlier plans whose break-glass also covers this plan, although their approvals don't.
     """
     if before is not None and before.plan_hash == plan_hash:
         return ApprovalRuling(before)
@@ -254,11 +263,11 @@ def decide_approval(
     approval = ReplayApproval(plan_hash=plan_hash, needed=wanted, approvers=list(by_user.values()))
     if len(by_user) >= wanted:
         return ApprovalRuling(approval)
-    if (glass := broken_glass(annotations, plan_hash, before)) is not None:
+    if (glass := broken_glass(annotations, plan_hash, before, extended)) is not None:
         return ApprovalRuling(approval.model_copy(update={"broken_glass": glass}))
     command = f"kubectl sluice {of.noun} approve {name} (or set the annotation sluice.dev/approve: {plan_hash})"
     waits = _wait_text(wanted, list(by_user), plan_hash, requester, command)
-    if (of_another := _recorded_glass(annotations)) is not None:
+    if (of_another := read_recorded_glass(annotations)) is not None:
         waits += f". The break-glass override by {of_another.user} applied only to an earlier plan"
     return ApprovalRuling(waits=waits)
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import copy
+import itertools
 import json
 import shlex
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -14,10 +16,10 @@ from typer.testing import CliRunner
 
 from sluice.api.base import API_VERSION
 from sluice.api.replay import ReplayJobSpec
-from sluice.api.standby import CANCEL_SWITCHOVER
+from sluice.api.standby import CANCEL_SWITCHOVER, MOST_LISTED
 from sluice.cli import kubernetes, status
 from sluice.cli.main import app
-from sluice.cli.standby import objects, users
+from sluice.cli.standby import objects, promote, users
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.browse.cluster_view import summarise_cluster
 from sluice.plan.browse.object_views import summarise_object
@@ -68,8 +70,8 @@ def report_promotion(mode="Switchover", **previous):
     return report("it is the primary", "Completed", state="Promoted", promotion=mode, previousPrimary=previous)
 
 
-def request(promote):
-    return {"spec": {"restoreFrom": {"promote": promote}}}
+def request(promotion):
+    return {"spec": {"restoreFrom": {"promote": promotion}}}
 
 
 class Regions:
@@ -105,8 +107,8 @@ class Regions:
         return self.objects["west"]["spec"]["restoreFrom"].get("promote")
 
     async def get(self, _version, _kind, _namespace, name):
-        if self.patches and self.later:
-            self.change(self.later.pop(0), name)
+        if self.patches and self.later and (change := self.later.pop(0)) is not None:
+            self.change(change, name)
         return copy.deepcopy(self.objects.get(name))
 
     async def list(self, _version, kind, _namespace):
@@ -523,3 +525,168 @@ def test_stranded_offsets_that_are_uncounted_or_unlisted_make_the_result_incompl
     regions.hand_over(handover)
     run("standby show east", 3)
     run("standby show east --replays", 3)
+
+
+FAILOVER = {"mode": "Failover", "standbyId": "s1", "reason": "INC-1"}
+OPEN_NOW = FAILOVER | {"openNow": "s1/INC-1"}
+OFFER = "run: kubectl sluice standby failover west --open-now -n ns\n"
+SKIP = "run: kubectl sluice restore approve west --break-glass REASON -n ns\n"
+NO_LEADER = "the standby has no leader for orders-0"
+
+
+def report_stall(phase="Running", commit=7):
+    stalled = [make_condition("Ready", "False"), make_condition("Stalled", reason="RestoreBlocked", message=NO_LEADER)]
+    change = report(NO_LEADER, phase, failoverBlockers=[NO_LEADER])
+    merge(change, {"status": {"conditions": stalled, "restore": {"commit": commit}}})
+    return change
+
+
+@pytest.fixture
+def slow_polls(monkeypatch):
+    """Each look at a stalled promotion takes a few seconds."""
+    monkeypatch.setattr(promote, "time", SimpleNamespace(monotonic=itertools.count(step=3).__next__))
+
+
+@pytest.mark.parametrize("flags", ["--timeout 0", "--open-now --timeout 0", "--dry-run"])
+@pytest.mark.parametrize(("age", "delay"), [(6 * 3600, "6h"), (150, "2m")])
+def test_a_failover_first_prints_the_delay_of_now_however_old_the_status_is(regions, flags, age, delay):
+    regions.change(report(completeUntil=(until := ago(age))))
+    printed = run(f"standby failover west --reason INC-1 {flags}", 0 if "dry" in flags else 3).stderr
+    before = printed.split("requested a failover")[0]
+    assert f"the standby's delay is {delay}" in before
+    assert f"written after {until} may be lost" in before
+
+
+def test_a_failover_prints_the_measured_delay_if_this_clock_is_behind_and_admits_an_unknown_one(regions):
+    regions.change(report(completeUntil=ago(-600)))
+    assert "delay is 9s" in run("standby failover west --reason INC-1 --dry-run").stderr
+    regions.change(report(completeUntil=None, delaySeconds=None))
+    assert "delay is unknown" in run("standby failover west --reason INC-1 --dry-run").stderr
+
+
+@pytest.mark.parametrize("verb", ["failover --reason INC-1", "switchover"])
+def test_a_promotion_waits_for_its_approval_despite_another_problem(regions, slow_polls, verb):
+    regions.later = [*[report_stall("AwaitingApproval")] * 20, report_promotion()]
+    assert run(f"standby {verb} west").stderr.count(SKIP) == 1
+
+
+def test_a_missing_approval_always_comes_with_the_break_glass(regions):
+    regions.change(request(FAILOVER) | report_stall("AwaitingApproval"))
+    printed = run("standby failover west --timeout 0", 3).stderr
+    assert SKIP in printed
+    assert printed.endswith(OFFER)
+    assert SKIP in run("standby show west", 3).stdout
+
+
+def test_a_failover_does_not_judge_a_status_from_before_its_request(regions, slow_polls):
+    regions.change(report_stall())
+    regions.later = [*[None] * 20, report_promotion("Failover")]
+    run("standby failover west --reason INC-1")
+
+
+def test_a_failover_outlasts_a_problem_that_blocks_it_only_until_the_last_records_are_copied(regions, slow_polls):
+    catching_up = [report_stall(commit=number // 3) for number in range(30)]
+    regions.later = [*catching_up, report_promotion("Failover")]
+    run("standby failover west --reason INC-1")
+
+
+def test_a_failover_that_remains_blocked_ends_with_the_command_that_opens_now(regions, slow_polls):
+    regions.later = [report_stall()]
+    printed = run("standby failover west --reason INC-1", 1).stderr
+    assert printed.endswith(OFFER)
+    assert "again" not in printed
+
+
+def test_a_failover_offers_to_open_now_while_it_waits_for_a_lost_bucket(regions):
+    lost = "the bucket is unreachable"
+    regions.later = [report(lost, failoverBlockers=[lost]), report_promotion("Failover")]
+    assert OFFER in run("standby failover west --reason INC-1").stderr
+
+
+def test_a_failover_that_times_out_prints_a_command_that_only_adds_open_now(regions):
+    printed = run("standby failover west --reason INC-1 --timeout 0 --context far", 3).stderr
+    assert "again" not in printed
+    offered = printed.splitlines()[-1].split("run: kubectl sluice ")[1]
+    assert "--context far" in offered
+    assert "--open-now" not in run(f"{offered} --timeout 0", 3).stderr
+    assert regions.promote == OPEN_NOW
+
+
+def test_a_switchover_is_never_offered_to_open_now(regions):
+    regions.later = [report_stall()]
+    assert "--open-now" not in run("standby switchover west", 1).stderr
+
+
+def test_open_now_keeps_every_other_field_of_a_running_failover(regions):
+    regions.change(request(FAILOVER | {"deadline": "10m"}))
+    assert "keeps its reason: INC-1" in run("standby failover west --reason other --open-now --timeout 0", 3).stderr
+    assert regions.promote == OPEN_NOW | {"deadline": "10m"}
+    run("standby failover west --open-now --timeout 0", 3)
+    assert "even if topics are incomplete" in run("standby failover west --timeout 0", 3).stderr
+    assert regions.patches == 1
+
+
+@pytest.mark.parametrize("pending", [None, FAILOVER, FAILOVER | {"openNow": "s1/INC-0"}])
+def test_a_dry_run_prints_open_now_for_git(regions, pending):
+    regions.change(request(pending))
+    assert yaml.safe_load(run("standby failover west --reason INC-1 --open-now --dry-run").stdout) == request(OPEN_NOW)
+    assert not regions.patches
+
+
+@pytest.mark.parametrize("pending", [None, SWITCHOVER | {"reason": "move"}, OPEN_NOW | {"standbyId": "s0"}])
+def test_open_now_without_a_reason_starts_no_failover(regions, pending):
+    regions.change(request(pending))
+    assert "add --reason" in run("standby failover west --open-now", 2).stderr
+    assert not regions.patches
+
+
+def test_open_now_needs_no_current_status_and_lists_every_incomplete_topic(regions):
+    regions.change(report(completeUntil=ago(7200), failoverBlockers=["the bucket is unreachable"]))
+    names = [f"topic-{number}" for number in range(8)]
+    result = report_promotion("Failover", state="MayBeOpen", message="close it by hand")
+    merge(result["status"]["restore"], {"standby": {"incomplete": names}})
+    regions.later = [result]
+    printed = run("standby failover west --reason INC-1 --open-now", 3)
+    assert regions.promote == OPEN_NOW
+    assert f"records in topics {', '.join(names)}\n" in printed.stderr
+    assert "close it by hand" in printed.stdout
+
+
+def test_a_full_list_of_incomplete_topics_may_not_be_all(regions):
+    names = [f"topic-{number}" for number in range(MOST_LISTED)]
+    regions.later = [report(phase="Completed", state="Promoted", promotion="Failover", incomplete=names)]
+    assert "possibly in more topics" in run("standby failover west --reason INC-1", 3).stderr
+
+
+@pytest.mark.parametrize(
+    ("left", "verb", "expected"),
+    [
+        (OPEN_NOW | {"standbyId": "s0"}, "failover --reason INC-1", FAILOVER),
+        (OPEN_NOW | {"standbyId": "s0"}, "switchover", SWITCHOVER),
+        (SWITCHOVER | {"openNow": "s1/INC-1"}, "failover --reason INC-1", FAILOVER),
+        (SWITCHOVER | {"openNow": "s1/INC-1"}, "switchover", SWITCHOVER),
+    ],
+)
+def test_a_leftover_open_now_is_cleared(regions, left, verb, expected):
+    regions.change(request(left))
+    run(f"standby {verb} west --timeout 0", 3)
+    assert regions.promote == expected
+
+
+def test_the_command_fails_if_older_crds_drop_open_now(regions, monkeypatch):
+    patch = regions.patch
+
+    async def patch_known_fields(*arguments):
+        del arguments[-1]["spec"]["restoreFrom"]["promote"]["openNow"]
+        return await patch(*arguments)
+
+    monkeypatch.setattr(regions, "patch", patch_known_fields)
+    assert "is requested, but without openNow" in run("standby failover west --reason INC-1 --open-now", 1).stderr
+
+
+def test_an_approver_sees_that_a_failover_opens_now(regions, monkeypatch):
+    monkeypatch.setattr("sluice.cli.plan_review.is_interactive", lambda: True)
+    regions.change(request(OPEN_NOW) | report(phase="AwaitingApproval"))
+    printed = run("restore approve west", typed="y\n")
+    assert "Open now:" in printed.stderr
+    assert "the failover with openNow (plan p1) is approved" in printed.stdout

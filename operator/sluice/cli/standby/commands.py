@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Final
 
 import typer
 
@@ -13,9 +13,7 @@ from sluice.cli.options import ClusterName, Context, Namespace, Output, add_comm
 DryRun = Annotated[
     bool, typer.Option("--dry-run", help="Print the change of the manifest for Git, and change nothing.")
 ]
-PromotionReason = Annotated[
-    str, typer.Option(help="Reason to record in the audit log, such as the number of an incident.", show_default=False)
-]
+_REASON_HELP: Final = "Reason to record in the audit log, such as the number of an incident."
 
 
 def register(app: typer.Typer) -> None:
@@ -51,7 +49,7 @@ def show(
 def switchover(
     cluster: ClusterName,
     *,
-    reason: PromotionReason = "",
+    reason: Annotated[str, typer.Option(help=_REASON_HELP, show_default=False)] = "",
     clients_stopped: Annotated[
         bool,
         typer.Option(
@@ -98,7 +96,18 @@ def switchover(
 def failover(
     cluster: ClusterName,
     *,
-    reason: PromotionReason,
+    reason: Annotated[
+        str | None,
+        typer.Option(help=f"{_REASON_HELP} Required unless a failover is already requested.", show_default=False),
+    ] = None,
+    open_now: Annotated[
+        bool,
+        typer.Option(
+            "--open-now",
+            help="Open the standby with the records that it has after one more minute, even if topics are incomplete."
+            " This needs no new pod, bucket or Vault. You can add it to a failover that is already requested.",
+        ),
+    ] = False,
     dry_run: DryRun = False,
     timeout: Timeout = 600,
     namespace: Namespace = None,
@@ -106,15 +115,19 @@ def failover(
 ) -> None:
     """Make this standby the primary after a disaster. The primary's last records may be lost.
 
+    The command prints the standby's delay, requests the failover, and waits for its approvals and its result.
+
     The exit code is 1 if the failover is blocked or cancelled. It is 3 if the failover is still waiting or running
-    after --timeout, or has ended with incomplete topics. Run the command again to keep waiting.
+    after --timeout, or has ended with incomplete topics.
     """
     from sluice.api.standby import PromotionMode
     from sluice.cli.standby.promote import PromotionFlags, run_promotion
 
-    if not reason.strip():
+    if reason is not None and not reason.strip():
         raise typer.BadParameter("a failover can lose records, so --reason must not be empty")
-    flags = PromotionFlags(PromotionMode.FAILOVER, reason.strip(), False, dry_run, timeout, context)
+    flags = PromotionFlags(
+        PromotionMode.FAILOVER, (reason or "").strip(), False, dry_run, timeout, context, open_now=open_now
+    )
     raise typer.Exit(run_promotion(cluster, flags, namespace, context))
 
 

@@ -10,7 +10,7 @@ from sluice.api.archive import HandoverStatus
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
 from sluice.api.objects import Archive, Cluster, clusters_of, find_condition, key_of, parse
 from sluice.api.reasons import Reason
-from sluice.api.restore import RestoreStatus
+from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import Promotion, StandbyState, StandbyStatus
 from sluice.cli.kubernetes import get_resource
 from sluice.kube.client import Kube
@@ -50,6 +50,12 @@ def is_spec_processed(cluster: Cluster) -> bool:
     """Whether the status is about the current spec."""
     ready = find_condition(cluster, ConditionType.READY)
     return ready is not None and ready.observed_generation == cluster.generation
+
+
+def is_awaiting_approval(cluster: Cluster) -> bool:
+    """Whether the request in the current spec is waiting for approvals."""
+    restore = cluster.status.restore
+    return restore is not None and restore.phase is RestorePhase.AWAITING_APPROVAL and is_spec_processed(cluster)
 
 
 def explain_stale_status(cluster: Cluster) -> str | None:
@@ -113,6 +119,7 @@ async def list_handovers(kube: Kube, cluster: Cluster) -> list[tuple[Archive, Ha
 async def patch_promotion(kube: Kube, cluster: Cluster, promote: Mapping[str, Any] | None) -> Cluster:
     """Replace or remove ``spec.restoreFrom.promote``, and return the changed cluster."""
     # A merge patch would keep the optional fields of an earlier request.
-    value = None if promote is None else {"reason": None, "clientsStopped": None, "deadline": None, **promote}
+    cleared = {"reason": None, "clientsStopped": None, "deadline": None, "openNow": None}
+    value = None if promote is None else {**cleared, **promote}
     patch = {"metadata": {"uid": cluster.uid}, "spec": {"restoreFrom": {"promote": value}}}
     return parse(await kube.patch(API_VERSION, *cluster.key, patch), to_act=False)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shlex
+import time
 from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from typing import Any, Final
 
 import typer
@@ -13,8 +15,8 @@ from pydantic import ValidationError
 from sluice.api.base import ConditionType, describe_problem
 from sluice.api.objects import Cluster, find_condition
 from sluice.api.reasons import Reason
-from sluice.api.restore import RestorePhase, RestoreStatus
-from sluice.api.standby import Promotion, PromotionMode, StandbyState, StandbyStatus
+from sluice.api.restore import RestoreStatus
+from sluice.api.standby import MOST_LISTED, Promotion, PromotionMode, StandbyState, StandbyStatus
 from sluice.cli.kubernetes import get_resource, wait_for_resource, with_kubernetes
 from sluice.cli.node.request import explain_interruption
 from sluice.cli.printing import INCOMPLETE, format_output, print_lines, print_note
@@ -23,12 +25,20 @@ from sluice.cli.standby import objects
 from sluice.cli.standby.users import wait_for_users
 from sluice.cli.usage_errors_and_suggestions import fail, is_interactive, list_place_flags
 from sluice.kube.client import Kube
+from sluice.plan.browse.standby_view import describe_delay_before_failover
 from sluice.plan.handover.closure import was_demoted
-from sluice.plan.text import join_sentences, name_items
+from sluice.plan.standby.open_now import format_open_now, opens_now
+from sluice.plan.text import join_sentences
 from sluice.plan.times import format_duration
 
 _SPEC_SECONDS: Final = 15
 """Time for the operator to process a change that the user has just made to remove a blocker."""
+_STALL_SECONDS: Final = 20
+"""Time for which a failover has to be blocked before the command ends.
+
+The status doesn't show whether it is older than a break-glass or a repair, and a problem blocks a failover only until
+the workers have copied the last records.
+"""
 
 
 @dataclass(frozen=True)
@@ -43,6 +53,7 @@ class PromotionFlags:
     context: str | None
     yes: bool = False
     deadline: str | None = None
+    open_now: bool = False
 
     @property
     def noun(self) -> str:
@@ -54,10 +65,20 @@ class PromotionFlags:
         place = list_place_flags(cluster.namespace, self.context)
         return shlex.join(["kubectl", "sluice", group, verb, cluster.name, *flags, *place])
 
-    def advise(self, cluster: Cluster) -> str:
+    def advise(self, cluster: Cluster) -> list[str]:
         """The user's options while the request remains in the spec."""
         cancel = self.format_command(cluster, "standby", "cancel")
-        return f"To keep waiting, run this command again. To cancel the request, run: {cancel}"
+        if offer := self.offer_open_now(cluster):
+            return [f"To cancel the request, run: {cancel}", offer]
+        return [f"To keep waiting, run this command again. To cancel the request, run: {cancel}"]
+
+    def offer_open_now(self, cluster: Cluster) -> str | None:
+        """The way out of the requested failover; None if another promotion is requested, or if it opens now anyway."""
+        request = objects.find_requested_promotion(cluster)
+        if request is None or request.mode is not PromotionMode.FAILOVER or opens_now(request):
+            return None
+        command = self.format_command(cluster, "standby", "failover", "--open-now")
+        return f"To open the standby with the records that it has, even if topics are incomplete, run: {command}"
 
 
 @with_kubernetes
@@ -93,22 +114,43 @@ async def _promote(kube: Kube, cluster: Cluster, standby: StandbyStatus, flags: 
     """Write the request into the spec unless it is already there, and follow it. A dry run only prints the request."""
     pending = objects.find_requested_promotion(cluster)
     promotion = _choose_promotion(cluster, standby, pending, flags)
-    is_new = promotion is not pending
     promote: dict[str, Any] = {field: value for field, value in promotion.manifest().items() if value}
+    is_new = pending is None or _drop_open_now(promotion) != _drop_open_now(pending)
+    if flags.mode is PromotionMode.FAILOVER:
+        print_note(describe_delay_before_failover(standby, datetime.now(UTC)))
     if is_new:
         await _review_new_request(kube, cluster, standby, promotion, flags)
     if flags.dry_run:
         print_note(f"nothing was changed. To request the {flags.noun}, add this to the manifest of {cluster.name}:")
         print(format_output({"spec": {"restoreFrom": {"promote": promote}}}, "yaml"))
         return 0
-    if is_new:
+    if promotion != pending:
         cluster = await objects.patch_promotion(kube, cluster, promote)
+        _require_stored_open_now(cluster, promotion)
+    if is_new:
         print_note(f"requested a {flags.noun} to {cluster.name}")
+    elif opens_now(promotion) and not opens_now(pending):
+        print_note(f"added openNow to the failover to {cluster.name}, which keeps its reason: {promotion.reason}")
     else:
         _report_pending_request(cluster, promotion, flags)
-    with explain_interruption(flags.advise(cluster)):
+    if opens_now(promotion):
+        print_note("the standby will open with the records that it has, even if topics are incomplete")
+    with explain_interruption("\n".join(flags.advise(cluster))):
         cluster = await _follow_promotion(kube, cluster, flags)
     return await _finish(kube, cluster, flags)
+
+
+def _drop_open_now(request: Promotion) -> Promotion:
+    return request.model_copy(update={"open_now": None})
+
+
+def _require_stored_open_now(cluster: Cluster, promotion: Promotion) -> None:
+    """The API server removes a field that the CRD doesn't have."""
+    if opens_now(promotion) and not opens_now(objects.find_requested_promotion(cluster)):
+        fail(
+            f"a failover to {cluster.name} is requested, but without openNow, because the CRDs are older than 0.6.0."
+            " Upgrade Sluice in the standby's region, and then run this command again"
+        )
 
 
 async def _review_new_request(
@@ -147,20 +189,38 @@ def _choose_promotion(
     ``pending`` is the request that is already in the spec. It is kept unless its mode differs or it doesn't have a
     required ``clientsStopped``, because any change cancels a request and discards its approvals.
     """
-    if pending is not None and pending.mode is flags.mode:
-        needs_clients_stopped = flags.clients_stopped and standby.stop_clients_because
-        if pending.clients_stopped or not needs_clients_stopped:
-            return pending
-    elif pending is not None and pending.mode is PromotionMode.FAILOVER:
+    if flags.mode is PromotionMode.FAILOVER:
+        return _choose_failover(cluster, standby, pending, flags)
+    if pending is not None and pending.mode is PromotionMode.FAILOVER:
         cancel = flags.format_command(cluster, "standby", "cancel")
         fail(f"a failover to {cluster.name} is already requested. To switch over instead, first run: {cancel}")
-    if flags.mode is PromotionMode.SWITCHOVER:
-        _require_no_blockers(cluster, standby, flags)
-    else:
-        for blocker in _list_blockers(cluster, standby.failover_blockers):
-            print_note(f"the failover may have to wait: {blocker}")
+    needs_clients_stopped = flags.clients_stopped and standby.stop_clients_because
+    if pending is not None and (pending.clients_stopped or not needs_clients_stopped):
+        return _drop_open_now(pending)
+    _require_no_blockers(cluster, standby, flags)
     reason = flags.reason or (pending.reason if pending else None)
     return _build_promotion(cluster, standby, reason, flags)
+
+
+def _choose_failover(
+    cluster: Cluster, standby: StandbyStatus, pending: Promotion | None, flags: PromotionFlags
+) -> Promotion:
+    """A pending failover keeps its reason, because a break-glass covers ``openNow`` only in the same request."""
+    if pending is not None and pending.mode is PromotionMode.FAILOVER:
+        request = pending
+    elif flags.reason:
+        request = _build_promotion(cluster, standby, flags.reason, flags)
+        introduction = "the standby has a problem" if flags.open_now else "the failover may have to wait"
+        for blocker in _list_blockers(cluster, standby.failover_blockers):
+            print_note(f"{introduction}: {blocker}")
+    else:
+        fail(
+            f"no failover to {cluster.name} is requested, and a new one needs a reason for the audit log: add --reason",
+            2,
+        )
+    if not flags.open_now:
+        return request
+    return request.model_copy(update={"open_now": format_open_now(request.standby_id, request.reason or "")})
 
 
 def _list_blockers(cluster: Cluster, reported: Sequence[str] | None) -> list[str]:
@@ -220,21 +280,58 @@ async def _confirm_transactions(kube: Kube, cluster: Cluster, standby: StandbySt
 async def _follow_promotion(kube: Kube, cluster: Cluster, flags: PromotionFlags) -> Cluster:
     """Print each new step of the promotion until it ends, needs a person or times out; return the cluster then."""
     last = ""
+    printed_advice: set[str] = set()
+    stall = _StallTimer(_STALL_SECONDS if flags.mode is PromotionMode.FAILOVER else 0)
     with ProgressBar() as bar:
 
         def show(current: Cluster) -> None:
             nonlocal last
-            step = _describe_step(current) if objects.is_spec_processed(current) else last
-            if step != last:
+            if objects.is_spec_processed(current):
+                step = _describe_step(current)
+                advice = [line for line in _list_advice(current, flags) if line not in printed_advice]
+                for line in advice if step == last else [step, *advice]:
+                    bar.clear()
+                    print_note(line)
                 last = step
-                bar.clear()
-                print_note(step)
-                _explain_approval(current, flags)
+                printed_advice.update(advice)
             bar.show(None, "waiting for the promotion")
 
+        def has_stopped(current: Cluster) -> bool:
+            return objects.is_promoted(current) or _is_withdrawn(current) or current.paused or stall.has_lasted(current)
+
         return await wait_for_resource(
-            kube, cluster, _has_stopped, flags.seconds, poll_seconds=objects.POLL_SECONDS, on_wait=show
+            kube, cluster, has_stopped, flags.seconds, poll_seconds=objects.POLL_SECONDS, on_wait=show
         )
+
+
+class _StallTimer:
+    """Measures for how long a promotion has been stalled without reaching a later archive commit."""
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
+        self._since: float | None = None
+        self._commit: int | None = None
+
+    def has_lasted(self, cluster: Cluster) -> bool:
+        """Note the newest state of the cluster, and return whether its stall has lasted for the given time."""
+        if _find_stall(cluster) is None:
+            self._since = None
+            return False
+        commit = cluster.status.restore.commit if cluster.status.restore else None
+        if self._since is None or commit != self._commit:
+            self._since = time.monotonic()
+            self._commit = commit
+        return time.monotonic() - self._since >= self._seconds
+
+
+def _list_advice(cluster: Cluster, flags: PromotionFlags) -> list[str]:
+    """The commands that would help a promotion that is waiting. They mustn't appear only after the timeout."""
+    advice = _explain_approval(cluster, flags)
+    standby = objects.get_standby(cluster)
+    offer = flags.offer_open_now(cluster)
+    if offer and standby is not None and standby.failover_blockers:
+        advice.append(offer)
+    return advice
 
 
 def _describe_step(cluster: Cluster) -> str:
@@ -245,6 +342,8 @@ def _find_stall(cluster: Cluster) -> str | None:
     """The reason why the promotion can't continue until somebody acts; None if it isn't stalled."""
     stalled = find_condition(cluster, ConditionType.STALLED)
     if stalled is None or stalled.status != "True" or not objects.is_spec_processed(cluster):
+        return None
+    if objects.is_awaiting_approval(cluster):  # the approved request may not depend on the problem
         return None
     standby = objects.get_standby(cluster)
     is_stale = objects.explain_stale_status(cluster) is not None
@@ -257,24 +356,23 @@ def _find_stall(cluster: Cluster) -> str | None:
     return join_sentences([*blockers, stalled.message]) if blockers else None
 
 
-def _explain_approval(cluster: Cluster, flags: PromotionFlags) -> None:
-    if (restore := cluster.status.restore) is not None and restore.phase is RestorePhase.AWAITING_APPROVAL:
-        approve = flags.format_command(cluster, "restore", "approve", "--plan", restore.plan_hash or "")
-        print_note(f"The {flags.noun} starts as soon as it is approved. Each approver has to run: {approve}")
-        print_note("To see the request before approving it, run restore approve in a terminal without --plan.")
-        print_note("You can't approve your own request. In an emergency, use restore approve --break-glass REASON.")
+def _explain_approval(cluster: Cluster, flags: PromotionFlags) -> list[str]:
+    restore = cluster.status.restore
+    if restore is None or not objects.is_awaiting_approval(cluster):
+        return []
+    approve = flags.format_command(cluster, "restore", "approve", "--plan", restore.plan_hash or "")
+    skip = flags.format_command(cluster, "restore", "approve", "--break-glass", "REASON")
+    return [
+        f"The {flags.noun} starts as soon as it is approved. Each approver has to run: {approve}",
+        "To see the request before approving it, run restore approve in a terminal without --plan.",
+        f"You can't approve your own request. To skip the approvals in an emergency, run: {skip}",
+    ]
 
 
 def _is_withdrawn(cluster: Cluster) -> bool:
     standby = objects.get_standby(cluster)
     is_running = standby is not None and standby.promotion is not None  # the request may have been removed too late
     return objects.is_spec_processed(cluster) and objects.find_requested_promotion(cluster) is None and not is_running
-
-
-def _has_stopped(cluster: Cluster) -> bool:
-    """Whether the promotion has ended, or the user has to act."""
-    needs_person = cluster.paused or _find_stall(cluster) is not None
-    return objects.is_promoted(cluster) or _is_withdrawn(cluster) or needs_person
 
 
 def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
@@ -292,15 +390,20 @@ def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
             1,
         )
     if (stall := _find_stall(cluster)) is not None:
-        print_note(stall)
         cancel = flags.format_command(cluster, "standby", "cancel")
-        return print_note(f"The request remains in the spec. To remove it, run: {cancel}", 1)
+        print_note(stall)
+        print_note(f"The request remains in the spec. To remove it, run: {cancel}")
+        if offer := flags.offer_open_now(cluster):
+            print_note(offer)
+        return 1
     if cluster.paused:
         print_note(f"the {flags.noun} is waiting, because {_describe_step(cluster)}")
     else:
         waited = format_duration(flags.seconds)
         print_note(f"the {flags.noun} didn't finish within {waited}, but it continues: {_describe_step(cluster)}")
-    return print_note(flags.advise(cluster), INCOMPLETE)
+    for line in (*_explain_approval(cluster, flags), *flags.advise(cluster)):
+        print_note(line)
+    return INCOMPLETE
 
 
 def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus, wanted: PromotionMode) -> int:
@@ -318,10 +421,17 @@ def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: Standby
     for warning in restore.warnings:
         print_note(f"warning: {warning}")
     if standby.incomplete:
-        topics = name_items("topic", standby.incomplete)
+        topics = _name_all_topics(standby.incomplete)
         return print_note(f"{name} may have missing or inconsistent records in {topics}", INCOMPLETE)
     if wanted is PromotionMode.FAILOVER:
         return 0
     if standby.promotion is PromotionMode.FAILOVER:
         return print_note(f"{name} was promoted by a failover instead of a switchover", INCOMPLETE)
     return INCOMPLETE if previous and previous.stranded_offsets else 0
+
+
+def _name_all_topics(names: Sequence[str]) -> str:
+    """Somebody has to look at each of these topics, so none is left out that the status lists."""
+    noun = "topic" if len(names) == 1 else "topics"
+    more = ", and possibly in more topics than the status can list" if len(names) >= MOST_LISTED else ""
+    return f"{noun} {', '.join(names)}{more}"

@@ -134,6 +134,7 @@ def _show_standby(
         ("Out of date", stale),
         ("State", standby.state.value),
         ("Opening" if is_opening else "Promotion", restore.message if is_promoting or is_opening else None),
+        ("Emergency", _describe_break_glass(cluster)),
         ("Primary", f"Kafka cluster {standby.primary_kafka_id}"),
         ("Delay", summary.describe_delay()),
         ("Records", standby.complete_until and f"complete until {standby.complete_until}"),
@@ -153,6 +154,13 @@ def _show_standby(
     else:
         code = 0
     return _StandbySection(format_fields(fields), data, code)
+
+
+def _describe_break_glass(cluster: Cluster) -> str | None:
+    if not objects.is_awaiting_approval(cluster):
+        return None
+    command = f"kubectl sluice restore approve {cluster.name} --break-glass REASON -n {cluster.namespace}"
+    return f"to skip the approvals, run: {command}"
 
 
 def _dump_standby(

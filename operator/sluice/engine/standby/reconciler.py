@@ -28,7 +28,7 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.standby.agreement import draw_random_id, join_agreement, leave_after_deletion
-from sluice.engine.standby.approvals import remember_primary_approvals
+from sluice.engine.standby.approvals import remember_primary_approvals, track_request
 from sluice.engine.standby.blockers import list_blockers, require_own_archive
 from sluice.engine.standby.damaged_agreement import read_agreement
 from sluice.engine.standby.ending import (
@@ -192,7 +192,7 @@ class Standbys:
             positions = await read_positions(current.admin, current.run_name)
             shards = {place: fill.shard for place, fill in known.record.fills.items() if place in positions}
             await self._idle_positions.renew(current, shards, positions, {})
-        await known.save(current, promotion.track_promotion_request(current.restore_from, known.record))
+        await track_request(current, known)
         if current.is_opening:
             return await open_standby(current, known, self._workers, self._take_steps)
         known.without_archive_since = None

@@ -7,8 +7,9 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.restore import RestorePhase, RestoreStatus
-from sluice.api.standby import PreviousPrimaryState, StandbyState
+from sluice.api.standby import PreviousPrimaryState, StandbyState, StandbyStatus
 from sluice.plan.browse.object_views import JsonView
+from sluice.plan.standby.status import measure_delay_seconds
 from sluice.plan.times import format_duration, format_time
 
 STALE_AFTER: Final = timedelta(minutes=3)
@@ -63,3 +64,15 @@ def summarise_standby(restore: RestoreStatus | None, now: datetime) -> StandbySu
     is_stale = now - measured_at > STALE_AFTER
     delay = int((now - complete_until).total_seconds()) if is_stale else standby.delay_seconds
     return StandbySummary(standby.state, delay, complete_until, measured_at, is_stale)
+
+
+def describe_delay_before_failover(standby: StandbyStatus, now: datetime) -> str:
+    """The standby's delay at this moment, however old its status is, and what it means for a failover."""
+    if standby.complete_until is None:
+        return "the standby's delay is unknown, because it hasn't reported a time up to which it has all records"
+    # The operator's own measurement is a lower limit, in case this computer's clock is behind.
+    seconds = max(measure_delay_seconds(standby.complete_until, now) or 0, standby.delay_seconds or 0)
+    return (
+        f"the standby's delay is {format_duration(seconds)}, so records that were written after"
+        f" {standby.complete_until} may be lost"
+    )

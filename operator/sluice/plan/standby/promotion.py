@@ -16,6 +16,7 @@ from sluice.plan.restore.frozen_plan import describe_holes
 from sluice.plan.restore.missing_records_confirmation import LEFT_BEHIND
 from sluice.plan.standby.allowed_standbys import list_unlisted_blockers
 from sluice.plan.standby.handover import Handover, HandoverStage
+from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.opening import name_promotion
 from sluice.plan.standby.progress import StandbyProgress, name_standby_holes
 from sluice.plan.standby.record import ApprovedPromotion, StandbyRecord
@@ -103,19 +104,18 @@ def list_given_up(record: StandbyRecord) -> tuple[str, ...]:
     return request.left_behind if request and request.mode is PromotionMode.FAILOVER else ()
 
 
+def dump_request(spec: RestoreFrom) -> dict[str, object] | None:
+    """The fields of ``promote`` that approvals refer to. An ``openNow`` that has no effect isn't among them."""
+    if spec.promote is None:
+        return None
+    if opens_now(spec.promote):
+        return spec.promote.manifest()
+    return spec.promote.model_copy(update={"open_now": None}).manifest()
+
+
 def hash_promotion(spec: RestoreFrom, record: StandbyRecord) -> str:
     """The hash that approvals refer to. It includes no commit, which would change faster than anybody can approve."""
-    promotion = spec.promote.manifest() if spec.promote else None
-    return content_hash([promotion, list_left_behind(spec), record.cancellations])
-
-
-def track_promotion_request(spec: RestoreFrom, record: StandbyRecord) -> StandbyRecord:
-    """The record with the spec's request. If an earlier request is made again, it has another `hash_promotion`."""
-    wanted = find_wanted_promotion(spec, record)
-    requested = content_hash([wanted.manifest(), list_left_behind(spec)]) if wanted else ""
-    is_withdrawn = record.requested not in ("", requested)
-    record = replace(record, allow_missing=tuple(spec.allow_missing or ()))
-    return replace(record, requested=requested, cancellations=record.cancellations + is_withdrawn)
+    return content_hash([dump_request(spec), list_left_behind(spec), record.cancellations])
 
 
 def end_promotion_before(record: StandbyRecord, first_ignored: int | None) -> StandbyRecord:

@@ -129,6 +129,16 @@ class ApprovedPromotion:
     opened_commit: int = 0
 
 
+@dataclass(frozen=True)
+class RequestExtension:
+    """The entries of ``allowMissing``, or the ``openNow``, that a user added to the failover with ``plan_hash``."""
+
+    plan_hash: str
+    user: str
+    allow_missing: tuple[str, ...]
+    opens_now: bool
+
+
 class TakeoverAttempt(NamedTuple):
     """The time and the random token with which the standby writes itself into the agreement's entry ``number``."""
 
@@ -145,6 +155,7 @@ class StandbyRecord:
         archive: the name of the Archive object, for when ``restoreFrom`` has been removed.
         cancellations: increases when a request is cancelled, withdrawn or changed, which invalidates its approvals.
         requested: a hash of the promotion that the spec last requested, approved or not. Empty without a request.
+        extensions: the additions to that request since it was made, oldest first, which a break-glass covers.
         allow_missing: the spec's entries, for when ``restoreFrom`` has been removed.
         primary_approvals: the number of approvals that the primary last required, for when the bucket is lost.
         has_late_erasure: a key was erased while it took over, so it has to remove that key before it opens.
@@ -170,6 +181,7 @@ class StandbyRecord:
     allow_missing: tuple[str, ...] = ()
     primary_approvals: int = 0
     takeover: TakeoverAttempt | None = None
+    extensions: tuple[RequestExtension, ...] = ()
 
     @property
     def id(self) -> str:
