@@ -690,3 +690,11 @@ def test_an_approver_sees_that_a_failover_opens_now(regions, monkeypatch):
     printed = run("restore approve west", typed="y\n")
     assert "Open now:" in printed.stderr
     assert "the failover with openNow (plan p1) is approved" in printed.stdout
+
+
+def test_a_failover_that_ends_as_an_independent_copy_is_no_success(regions):
+    result = {"phase": "Abandoned", "message": "north is the primary", "warnings": ["use north"], "standby": None}
+    regions.later = [{"status": {"restore": result}}]
+    printed = run("standby failover west --reason INC-1 --open-now", 3)
+    assert printed.stdout == "west: north is the primary\n"
+    assert "warning: use north\nwest is open as an independent copy" in printed.stderr

@@ -15,7 +15,7 @@ from pydantic import ValidationError
 from sluice.api.base import ConditionType, describe_problem
 from sluice.api.objects import Cluster, find_condition
 from sluice.api.reasons import Reason
-from sluice.api.restore import RestoreStatus
+from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import MOST_LISTED, Promotion, PromotionMode, StandbyState, StandbyStatus
 from sluice.cli.kubernetes import get_resource, wait_for_resource, with_kubernetes
 from sluice.cli.node.request import explain_interruption
@@ -176,7 +176,7 @@ def _report_pending_request(cluster: Cluster, pending: Promotion, flags: Promoti
 
 async def _finish(kube: Kube, cluster: Cluster, flags: PromotionFlags) -> int:
     code = _report_outcome(cluster, flags)
-    if objects.is_promoted(cluster):
+    if objects.is_promoted(cluster) or _is_independent_copy(cluster):
         await wait_for_users(kube, cluster, flags.seconds)
     return code
 
@@ -375,10 +375,18 @@ def _is_withdrawn(cluster: Cluster) -> bool:
     return objects.is_spec_processed(cluster) and objects.find_requested_promotion(cluster) is None and not is_running
 
 
+def _is_independent_copy(cluster: Cluster) -> bool:
+    """Whether the standby has opened without becoming the primary, as it does if another cluster was first."""
+    return cluster.status.restore is not None and cluster.status.restore.phase is RestorePhase.ABANDONED
+
+
 def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
     """Print whether the promotion has finished, was cancelled, is stalled or continues; return the exit code."""
     restore = cluster.status.restore
     standby = objects.get_standby(cluster)
+    if restore is not None and _is_independent_copy(cluster):
+        _print_result(cluster, restore)
+        return print_note(f"{cluster.name} is open as an independent copy, and hasn't become the primary", INCOMPLETE)
     if restore is None or standby is None:
         return print_note(objects.explain_missing_standby(cluster), 1)
     if standby.state is StandbyState.PROMOTED:
@@ -414,12 +422,7 @@ def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: Standby
     """
     name = cluster.name
     previous = standby.previous_primary
-    print_lines(f"{name}: {restore.message}")
-    if previous:
-        print_lines(previous.message)
-    _print_application_steps(restore, "Before you start your applications, take these steps:")
-    for warning in restore.warnings:
-        print_note(f"warning: {warning}")
+    _print_result(cluster, restore)
     if standby.incomplete:
         topics = _name_all_topics(standby.incomplete)
         return print_note(f"{name} may have missing or inconsistent records in {topics}", INCOMPLETE)
@@ -428,6 +431,19 @@ def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: Standby
     if standby.promotion is PromotionMode.FAILOVER:
         return print_note(f"{name} was promoted by a failover instead of a switchover", INCOMPLETE)
     return INCOMPLETE if previous and previous.stranded_offsets else 0
+
+
+def _print_result(cluster: Cluster, restore: RestoreStatus) -> None:
+    print_lines(f"{cluster.name}: {restore.message}")
+    if restore.standby and restore.standby.previous_primary:
+        print_lines(restore.standby.previous_primary.message)
+    _print_application_steps(restore, "Before you start your applications, take these steps:")
+    _print_warnings(restore)
+
+
+def _print_warnings(restore: RestoreStatus) -> None:
+    for warning in restore.warnings:
+        print_note(f"warning: {warning}")
 
 
 def _name_all_topics(names: Sequence[str]) -> str:
