@@ -85,6 +85,7 @@ class Reason(StrEnum):
     STANDBY = "Standby"
     SWITCHING_OVER = "SwitchingOver"
     DEMOTED = "Demoted"
+    ERASED_KEY_REMAINS = "ErasedKeyRemains"
     # Topic
     PARTITION_DECREASE = "PartitionDecrease"
     PARTITION_INCREASE_REFUSED = "PartitionIncreaseRefused"

@@ -21,9 +21,10 @@ class RemainingKeyRecords:
     def __init__(self, admin: KafkaAdmin, fence: Callable[[], None]) -> None:
         self._topic = open_record_topic(admin, fence)
 
-    async def read(self) -> list[RemainingKey]:
-        """The keys that were added, and haven't been removed."""
-        newest = dict(await self._topic.read(lambda key, _: key is not None and key.startswith(_PREFIX)))
+    async def read(self, *, is_expected: bool = False) -> list[RemainingKey]:
+        """The keys that were added, and haven't been removed. ``is_expected`` is as in `InternalTopic.records`."""
+        records = self._topic.records(is_expected=is_expected)
+        newest = {key: value async for key, value in records if key is not None and key.startswith(_PREFIX)}
         return [_ENTRY.validate_json(value) for value in newest.values() if value]
 
     async def add(self, keys: Sequence[RemainingKey]) -> None:

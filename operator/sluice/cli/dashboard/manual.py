@@ -39,6 +39,7 @@ RUNBOOKS: Final = {
     "SluiceDeadLettersGrowing": (Reason.TOO_MANY_DEAD_LETTERS,),
     "SluiceDeliveryNotKept": (Reason.UNSAFE_REPLICATION, Reason.NOT_IDEMPOTENT, Reason.NOT_TRANSACTIONAL),
     "SluiceDiskFilling": (Reason.DISK_FILLING,),
+    "SluiceErasedKeyRemains": (Reason.ERASED_KEY_REMAINS,),
     "SluiceHoldBroken": (Reason.HOLD_BROKEN,),
     "SluiceKeysSplit": (Reason.WRONG_PARTITIONER,),
     "SluiceMovesStuck": (Reason.REASSIGNMENT_BLOCKED,),

@@ -17,6 +17,7 @@ from sluice.api.reasons import Reason
 from sluice.api.restore import ENDED_PHASES, RestorePhase, RestoreStatus
 from sluice.api.standby import StandbyState
 from sluice.archive.errors import ArchiveError
+from sluice.engine.cluster.remaining_keys import RemainingKeyWatch
 from sluice.engine.cluster.restore_or_standby import RestoreOrStandby
 from sluice.engine.restore.step import RestorePass, RestoreReadiness
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, UserError, WaitingError
@@ -81,6 +82,7 @@ class ClusterRestores:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._actions = RestoreOrStandby(context)
+        self._remaining_keys = RemainingKeyWatch(context)
         self._whole: dict[Key, tuple[str, str | None]] = {}
         """UID and Kafka id of the clusters without ``restoreFrom`` whose Kafka has shown no unfinished restore."""
 
@@ -140,7 +142,9 @@ class ClusterRestores:
         standby = outcome.restore.standby if outcome.restore else None
         is_over = cluster.spec.restore_from is None and standby is not None and standby.state is StandbyState.PROMOTED
         measure_standby(self._context, cluster.key, None if is_over else standby)
-        return _summarize(cluster, outcome)
+        kafka_id = observed.cluster_id if has_kafka else None
+        conditions = await self._remaining_keys.list_conditions(cluster, kafka_id, outcome.restore)
+        return replace(_summarize(cluster, outcome), conditions=conditions)
 
     async def _take_steps(
         self,

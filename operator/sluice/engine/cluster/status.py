@@ -27,6 +27,7 @@ from sluice.engine.cluster.step_values import (
     StrayFoldersView,
 )
 from sluice.engine.runtime import conditions
+from sluice.engine.standby.remaining_keys import recall_remaining_keys
 from sluice.manifests import names
 from sluice.plan.cluster.disk_forecast import add_full_disks
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
@@ -369,14 +370,18 @@ def complete_status(
 
     If the restore or the closure is None, the status keeps what it has recorded of that step.
     """
-    restore = restore or RestoreResult(cluster.status.restore)
+    restore = restore or RestoreResult(cluster.status.restore, conditions=recall_remaining_keys(cluster))
     closure = closure or ClusterClosure(is_demoted=was_demoted(cluster))
     ready = _build_ready_conditions(cluster, decide_readiness(own, restore, closure), now)
     return observed.model_copy(
         update={
             "restore": restore.status,
             "demoted": closure.is_demoted or None,
-            "conditions": [*ready, *observed.conditions],
+            "conditions": [
+                *ready,
+                *observed.conditions,
+                *conditions.stamp_conditions(cluster, now, restore.conditions),
+            ],
         }
     )
 

@@ -29,6 +29,7 @@ from sluice.engine.erasure.audit import audit_erasure_start
 from sluice.engine.erasure.find_key_copies import find_copies
 from sluice.engine.erasure.key import RecordKey
 from sluice.engine.erasure.observation import observe_erasure
+from sluice.engine.erasure.remaining_keys import SETTLING_PHASES, remove_repeated_keys
 from sluice.engine.erasure.search_and_tombstones import NEXT_TURN_SECONDS, ErasureReader, UnfinishedError
 from sluice.engine.erasure.status import report_erasure_phase, save_erasure_status
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
@@ -459,6 +460,10 @@ class ErasureRun:
         await self._save(compaction=self._compaction.model_copy(update=fields))
 
     async def _save(self, **fields: Any) -> None:
+        result = fields.get("result")
+        if result is not None and result.phase in SETTLING_PHASES:  # first, because a result deletes the key's Secret
+            plan = fields.get("plan") or self._plan
+            await remove_repeated_keys(self.context, self.cluster, self.admin, plan, self.key.value)
         self.reader.discard_progress()
         self.erasure = await save_erasure_status(self.context, self.erasure, **fields)
 

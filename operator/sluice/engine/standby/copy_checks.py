@@ -30,9 +30,11 @@ class CopyChecks:
         erasures: by the topic's id on the standby.
         enlarging_map: the ids on the standby of the topics that were last found to prevent trimming the offset map.
         removed: the names of the topics that were deleted for a refill, and haven't been created again yet.
+        has_replaced_workers: a failover has deleted the workers, to find out whether a refill would get new ones.
     """
 
     refills: dict[str, RefillVerification] = field(default_factory=dict)
     erasures: dict[str, KeyRemovalProgress] = field(default_factory=dict)
     enlarging_map: set[str] = field(default_factory=set)
     removed: set[str] = field(default_factory=set)
+    has_replaced_workers: bool = False

@@ -4,16 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from sluice.api.base import Condition, ConditionType
+from sluice.api.objects import Cluster
 from sluice.api.restore import RestoreStatus
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.restore.targets import raise_first_error
 from sluice.engine.runtime.erasure_hmac import read_hmac_key
 from sluice.journal.remaining_keys import RemainingKeyRecords
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.erasure.compaction_settings import LOWERED
 from sluice.plan.standby.key_removal import find_erased_topics
 from sluice.plan.standby.record import StandbyRecord, StandbyTopic
 from sluice.plan.standby.remaining_keys import (
+    RemainingKey,
     add_fingerprints,
     add_remaining_keys,
     list_remaining_keys,
@@ -40,25 +45,36 @@ async def report_remaining_keys(
     Every ending has to call this before it audits and stores its result. The cluster then has a condition until the
     Erasures are repeated. ``erased`` are the archive's erased keys, or none if the bucket can't be read.
     """
-    candidates = await list_topics_with_erased_keys(current, record, erased)
-    if not candidates:
+    topics = await list_topics_with_erased_keys(current, record, erased)
+    remaining = await select_existing_keys(current.admin, list_remaining_keys(topics))
+    if not remaining:
         return result
-    found = await current.admin.describe_topics([topic.name for topic in candidates])
-    topics = [topic for topic in candidates if topic.name in found and found[topic.name].id == topic.target_id]
-    if not topics:
-        return result
-    await _end_compaction(current, topics)
-    remaining = list_remaining_keys(topics)
+    await _end_compaction(current, [record.topics[name] for name in {key.topic for key in remaining}])
     await RemainingKeyRecords(current.admin, current.context.fence).add(remaining)
     return add_remaining_keys(result, remaining)
 
 
+async def select_existing_keys(admin: KafkaAdmin, keys: Sequence[RemainingKey]) -> list[RemainingKey]:
+    """Those of the ``keys`` whose topics haven't been deleted. Raises `KafkaError` if that is in doubt."""
+    names = {key.topic for key in keys}
+    found = await admin.describe_topics(sorted(names)) if names else {}
+    missing = names.difference(found)
+    if missing and (name := await admin.find_unreported_topic(missing)):
+        raise KafkaUnreachableError(f"topic {name} exists, but the brokers don't report it yet")
+    return [key for key in keys if key.topic in found and found[key.topic].id == key.topic_id]
+
+
+def recall_remaining_keys(cluster: Cluster) -> list[Condition]:
+    """The cluster's stored condition about remaining keys, if it has one."""
+    return [condition for condition in cluster.status.conditions if condition.type == ConditionType.ERASURES_COMPLETE]
+
+
 async def _end_compaction(current: RestorePass, topics: Sequence[StandbyTopic]) -> None:
-    """Remove the settings that were lowered to compact a key away. The ending has restored the topics' own values."""
+    """Put back the topics' own values of the settings that were lowered to compact a key away."""
     present = await current.admin.describe_topic_configs({topic.name: list(LOWERED) for topic in topics})
     changes: dict[str, dict[str, str | None]] = {}
     for topic in topics:
         for name, setting in present.get(topic.name, {}).items():
-            if setting.overridden and name not in topic.config:
-                changes.setdefault(topic.name, {})[name] = None
+            if setting.overridden and setting.value != topic.config.get(name):
+                changes.setdefault(topic.name, {})[name] = topic.config.get(name)
     raise_first_error(await current.admin.alter_topic_configs(changes))

@@ -18,6 +18,7 @@ from sluice.engine.restore.step import JOURNAL, block_restore
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.engine.standby.archive_selection import check_archive_selection
+from sluice.engine.standby.failover_refills import limit_refills_in_failover
 from sluice.engine.standby.fill_ranges import find_state_fill_ends, read_needed_starts
 from sluice.engine.standby.key_removal import remove_erased_keys
 from sluice.engine.standby.map_size import find_topics_enlarging_map
@@ -84,7 +85,7 @@ async def follow_topics(
     await _note_changes(step, newest, wanted)
     await remove_erased_keys(step, newest, on_standby)
     with step.collect_problems():
-        await _remove_topics(step, newest, wanted, on_standby)
+        await _remove_topics(step, workers, newest, wanted, on_standby)
     if not step.is_failing_over:
         # Tell the primary, through the bucket, which topics the standby keeps although they have left the archive.
         await step.agree(list_kept_by(step.handover, step.record))
@@ -238,11 +239,15 @@ def _list_state_topics(newest: ArchiveCommit) -> frozenset[str]:
 
 
 async def _remove_topics(
-    step: StandbyPass, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint], found: Mapping[str, TopicDescription]
+    step: StandbyPass,
+    workers: StandbyWorkers,
+    newest: ArchiveCommit,
+    wanted: Mapping[str, TopicAtPoint],
+    found: Mapping[str, TopicDescription],
 ) -> None:
     """Delete the topics that can safely be removed or filled again, and take them out of the standby's record."""
     removals = await _list_removals(step, newest, wanted, found)
-    safe = await _select_safe_removals(step, newest, wanted, removals)
+    safe = await _select_safe_removals(step, workers, newest, wanted, removals)
     # The audit log also has the standby's own entries. It is copied again instead, and its readers drop duplicates.
     deleting = {name: step.record.topics[name].target_id for name in safe if name != audit.TOPIC}
     failed = _collect_refusals(step, await step.current.admin.delete_topics(deleting)) if deleting else set()
@@ -285,7 +290,11 @@ async def _list_removals(
 
 
 async def _select_safe_removals(
-    step: StandbyPass, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint], removals: Mapping[str, TopicRemoval]
+    step: StandbyPass,
+    workers: StandbyWorkers,
+    newest: ArchiveCommit,
+    wanted: Mapping[str, TopicAtPoint],
+    removals: Mapping[str, TopicRemoval],
 ) -> set[str]:
     """Choose which of the ``removals`` can be carried out now, and return the names of those topics.
 
@@ -310,6 +319,7 @@ async def _select_safe_removals(
             to_verify.append(wanted[name])
 
     findings = await verify_refills(step, newest, to_verify)
+    findings = await limit_refills_in_failover(step, workers, findings)
     safe |= findings.verified
     obstacles |= findings.obstacles
     _report_blocked_refills(step, removals, obstacles)

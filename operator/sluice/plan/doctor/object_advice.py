@@ -104,6 +104,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.PROMOTING: Advice(Severity.ERROR, "clients, until the standby is promoted", _STANDBY, transient=True),
     Reason.SWITCHING_OVER: Advice(Severity.ERROR, "clients, until the switchover ends", transient=True),
     Reason.DEMOTED: Advice(Severity.WARNING, "clients and archiving, because a standby has replaced the cluster"),
+    Reason.ERASED_KEY_REMAINS: Advice(Severity.WARNING, "the erasure of a key, until you repeat its Erasure here"),
     Reason.CLUSTER_REFUSES_NAMESPACE: Advice(
         Severity.ERROR, "the object, because its cluster doesn't allow its namespace"
     ),
@@ -375,6 +376,9 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
         yield from _diagnose_archive_conditions(key, conditions, now)
         yield from _diagnose_connect_offsets(body, key)
         yield from _diagnose_standby_choice(body, key)
+    erasures = conditions.get("ErasuresComplete") or {}
+    if erasures.get("reason") == Reason.ERASED_KEY_REMAINS:
+        yield from _diagnose_condition(key, erasures, now)
     growth = conditions.get("VolumesCanGrow") or {}
     if growth.get("status") == "False":
         yield from _diagnose_condition(key, growth, now)

@@ -11,6 +11,7 @@ _HOW_TO_REPAIR: Final = "To have the archive repaired, run kubectl sluice archiv
 INCOMPLETE: Final = f"the archive is missing some of its records. {_HOW_TO_REPAIR}"
 NOT_ARCHIVED: Final = "the archive's newest restore point doesn't include it"
 OTHER_RECORDS: Final = "it contains records that a client wrote to the standby"
+NO_WORKERS: Final = "no worker is running that could show that the refill would finish before the cluster opens"
 
 
 def describe_damaged_object(name: str | None) -> str:

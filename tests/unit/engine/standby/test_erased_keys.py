@@ -1,17 +1,14 @@
-"""An erased key leaves a standby's compacted topic by compaction, and no promotion opens a topic that still has it."""
+"""An erased key leaves a standby's compacted topic by compaction, and a promotion waits for that."""
 
 from contextlib import suppress
 from unittest.mock import patch
 
 import pytest
 
-from sluice.archive.erased_keys import erase_key
 from sluice.archive.handovers import HandoverChains
 from sluice.engine.standby import key_removal
 from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.archive.commits import PartitionId
 from sluice.plan.erasure.compaction_settings import LOWERED
-from tests.simulation.kafka import NewRecord
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
     advance,
@@ -22,56 +19,28 @@ from tests.unit.engine.restore.restores import (
     restart_operator,
     story,
 )
+from tests.unit.engine.standby.erased_keys import (
+    COMPACTED,
+    WAITS,
+    advance_with_pods,
+    copy_people,
+    erase,
+    hide,
+    let_kafka_clean,
+    lose_bucket,
+    read_lowered,
+    read_values,
+)
 from tests.unit.engine.standby.standbys import (
     FOLLOW,
     archive_primary,
     change_restore_from,
-    find_topic_id,
     follow,
     promote,
     read_standby,
     start_standby,
 )
 from tests.unit.engine.world import CLUSTER, KilledError
-
-COMPACTED = {"cleanup.policy": "compact"}
-WAITS = "Sluice is still removing an erased key from topic people"
-
-
-async def copy_people(world, config=COMPACTED):
-    """The standby's brokers close a segment only when real ones would."""
-    world.kafka.create_topic("people", 1, config)
-    world.kafka.produce("people", 0, (b"ann", b"secret"), (b"bob", b"kept"))
-    world.kafka.commit("greeter", {("people", 0): 1})
-    await start_standby(world)
-    world.kafka.rolls_every_batch = False
-
-
-async def hide(world, key=b"ann"):
-    ends = {PartitionId(find_topic_id(world.primary, "people"), 0): world.primary.topics["people"].partitions[0].end}
-    await (await open_bucket(world)).catalog.amend(erase_key("plan", key, ends))
-
-
-async def erase(world):
-    """Finish an Erasure before the standby's workers run, so that the archive hides the tombstone too."""
-    world.primary.produce("people", 0, NewRecord(b"ann", None, (("sluice-erasure", b""),)))
-    await archive_primary(world)
-    await hide(world)
-
-
-async def let_kafka_clean(world, passes=6):
-    for _ in range(passes):
-        await advance(world, 1)
-        world.kafka.clean()
-    return read_restore(world)
-
-
-def read_values(world):
-    return [(key, value) for key, value, *_ in read_records(world.kafka, "people")[0] if value is not None]
-
-
-def read_lowered(world):
-    return LOWERED.keys() & world.kafka.topics["people"].config.keys()
 
 
 @pytest.mark.parametrize("lag", [{}, {"min.compaction.lag.ms": "86400000"}])
@@ -219,7 +188,7 @@ async def test_a_key_that_is_erased_at_the_moment_of_the_takeover_is_removed_bef
     await restart_operator(world)
     await advance(world, 1, workers=False)
     await pass_time(world, 60)
-    assert (await advance(world))["phase"] == "Completed", read_restore(world)
+    assert (await advance_with_pods(world))["phase"] == "Completed", read_restore(world)
     assert read_values(world) == [(b"bob", b"kept")]
     assert read_unconsumed(world.kafka, "greeter") == {("people", 0): [b"kept"]}
 
@@ -249,11 +218,6 @@ async def test_a_key_that_the_archive_has_forgotten_during_a_restart_leaves_by_a
     with patch.object(key_removal, "list_erased_keys", lambda *_: []):
         await advance(world, 4)
     assert (read_values(world), world.deleted_topics) == ([(b"bob", b"kept")], ["people"])
-
-
-async def lose_bucket(world):
-    await advance(world, 3)
-    world.bucket().unreachable = True
 
 
 async def replace_primary(world):
