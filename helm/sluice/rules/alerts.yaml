@@ -758,6 +758,21 @@ groups:
             This cluster was promoted, but the previous primary's operator hasn't confirmed that the previous primary
             is closed. Records that clients write there don't reach this cluster, so move or stop those clients.
           runbook_url: docs/runbooks/SluicePreviousPrimaryOpen.md
+      - alert: SluiceErasedKeyRemains
+        expr: |
+          max by (kind, namespace, name) (
+            sluice_object_condition_failing{kind="MessagingCluster", type="ErasuresComplete"}
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Cluster {{ $labels.namespace }}/{{ $labels.name }} may still contain an erased key"
+          description: >-
+            This cluster was a standby, and opened before it had removed a key that was erased from its primary, so
+            clients may be able to read that key's records. The cluster's ErasuresComplete condition lists the Erasures
+            that you have to repeat.
+          runbook_url: docs/runbooks/SluiceErasedKeyRemains.md
       # "An hour ago" is half an hour long: a replica that takes the lead has no series until it has seen the objects.
       - alert: SluiceReplayFailed
         expr: |

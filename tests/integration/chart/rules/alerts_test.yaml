@@ -501,6 +501,23 @@ tests:
         exp_samples:
           - labels: '{cluster="west"}'
             value: 1
+  - name: 'a cluster has opened with an erased key, and nobody repeats the erasure'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="demo",name="west",type="ErasuresComplete",status="False",reason="ErasedKeyRemains"}'
+        values: '1x30'
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="demo",name="repeated",type="ErasuresComplete",status="False",reason="ErasedKeyRemains"}'
+        values: '1x5 stale'
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="main",type="ErasuresComplete",status="False",reason="Progressing"}'
+        values: '1x30'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceErasedKeyRemains", alertstate="firing"})
+        eval_time: 10m
+      - expr: count by (name) (ALERTS{alertname="SluiceErasedKeyRemains", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{name="west"}'
+            value: 1
   - name: 'of the objects that wait for a promotion, only an erasure is a problem'
     interval: 1m
     input_series:

@@ -1,4 +1,4 @@
-"""A standby keeps its copies if topics only seem to be deleted, but never opens a copy with an erased key."""
+"""A standby keeps its copies if topics only seem to be deleted, and reports an erased key that it opens with."""
 
 from contextlib import contextmanager
 
@@ -107,11 +107,21 @@ class StandbyCopies(Subject):
                 site.region.edit(CLUSTER, {"restoreFrom": source | {"allowMissing": given_up}})
                 simulation.wait(5)
                 site.region.edit(CLUSTER, {"restoreFrom": None})
-            sites.expect("a standby without its bucket opens without an erased key", lambda: site.allows("Read"))
-        for partition in ClusterComparison(simulation, site).partitions:
-            for _, details in partition.find_erased(changes.hidden):
-                simulation.violate("a standby never opens a topic with an erased key", details)
+            sites.expect("a standby without its bucket opens once its user has decided", lambda: site.allows("Read"))
+        if remedy == "give up" and CUSTOMERS not in site.kafka.topics:
+            simulation.violate("an opening never deletes a topic", f"{CUSTOMERS} is gone\n# {sites.describe()}")
+        self._check_erased_keys_are_reported(site)
         simulation.visitors.end_episode(site)
+
+    def _check_erased_keys_are_reported(self, site):
+        site.region.operator.kill()
+        self.simulation.wait(_REACTION_SECONDS)
+        condition = site.region.get_condition(CLUSTER, "ErasuresComplete")
+        if condition.get("status") == "False" and CUSTOMERS in condition["message"]:
+            return
+        for partition in ClusterComparison(self.simulation, site).partitions:
+            for _, details in partition.find_erased(self.simulation.changes.hidden):
+                self.simulation.violate("a standby never opens a topic with an erased key without a condition", details)
 
     @contextmanager
     def _omit(self, copies, restarts):
