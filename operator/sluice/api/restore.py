@@ -62,7 +62,7 @@ class RestoreFrom(Model):
     allow_missing: list[_Entry] | None = Field(
         default=None,
         max_length=2000,
-        description="Confirms a restore without records that are missing from the archive. Copy the entries from `status.restore.missing`. An entry identifies the missing offsets of a restore point (`offsets/…`), a damaged object, all damaged packs of one day (`packs/2027-01-31/`), or what an incomplete copy of an archive is missing (`commits-from/…`, `lost-amendment/…`, `tail/…`). On a standby, `topics/<name>` allows a switchover without that unarchived topic or without the records that super users keep adding to that archived topic, or a failover before that topic is filled. Entries apply to nothing else, and intact objects are always restored, so the list can remain in Git.",
+        description="Confirms a restore without records that are missing from the archive. Copy the entries from `status.restore.missing`. An entry identifies the missing offsets of a restore point (`offsets/…`), a damaged object, all damaged packs of one day (`packs/2027-01-31/`), or what an incomplete copy of an archive is missing (`commits-from/…`, `lost-amendment/…`, `tail/…`). On a standby, `topics/<name>` allows a switchover without that unarchived topic or without the records that super users keep adding to that archived topic, or a failover that opens that topic as it is, even if it isn't filled or may still contain an erased key. Remove a `topics/<name>` entry of an archived topic when you no longer need it, because it also applies to later promotions. The other entries apply to nothing else, and intact objects are always restored, so they can remain in Git.",
     )
     parallelism: int = Field(
         default=1,

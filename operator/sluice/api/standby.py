@@ -165,7 +165,7 @@ class StandbyStatus(Model):
     )
     incomplete: list[str] | None = Field(
         default=None,
-        description=f"After the promotion, the first {MOST_LISTED} topics that may also be missing records from before `completeUntil`, or that contain state that is newer than the groups' offsets.",
+        description=f"After the promotion, the first {MOST_LISTED} topics that may also be missing records from before `completeUntil`, that contain state that is newer than the groups' offsets, or that may still contain an erased key.",
     )
     previous_primary: PreviousPrimary | None = Field(
         default=None, description="After the promotion, the state of the cluster that was the primary."

@@ -3147,8 +3147,10 @@ spec:
                       a damaged object, all damaged packs of one day (`packs/2027-01-31/`), or what an incomplete copy of
                       an archive is missing (`commits-from/…`, `lost-amendment/…`, `tail/…`). On a standby, `topics/<name>`
                       allows a switchover without that unarchived topic or without the records that super users keep adding
-                      to that archived topic, or a failover before that topic is filled. Entries apply to nothing else, and
-                      intact objects are always restored, so the list can remain in Git.
+                      to that archived topic, or a failover that opens that topic as it is, even if it isn't filled or may
+                      still contain an erased key. Remove a `topics/<name>` entry of an archived topic when you no longer
+                      need it, because it also applies to later promotions. The other entries apply to nothing else, and intact
+                      objects are always restored, so they can remain in Git.
                   parallelism:
                     description: Number of workers. Changes have no effect after the restore has started.
                     maximum: 32
@@ -4958,7 +4960,8 @@ spec:
                           type: string
                         type: array
                         description: After the promotion, the first 100 topics that may also be missing records from before
-                          `completeUntil`, or that contain state that is newer than the groups' offsets.
+                          `completeUntil`, that contain state that is newer than the groups' offsets, or that may still contain
+                          an erased key.
                       previousPrimary:
                         description: After the promotion, the state of the cluster that was the primary.
                         properties:

@@ -1750,6 +1750,18 @@ spec:
         description: This cluster was promoted, but the previous primary's operator hasn't confirmed that the previous primary
           is closed. Records that clients write there don't reach this cluster, so move or stop those clients.
         runbook_url: https://docs.example/runbooks/SluicePreviousPrimaryOpen.md
+    - alert: SluiceErasedKeyRemains
+      expr: "max by (kind, namespace, name) (\n  sluice_object_condition_failing{kind=\"MessagingCluster\", type=\"ErasuresComplete\"\
+        }\n)\n"
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: Cluster {{ $labels.namespace }}/{{ $labels.name }} may still contain an erased key
+        description: This cluster was a standby, and opened before it had removed a key that was erased from its primary,
+          so clients may be able to read that key's records. The cluster's ErasuresComplete condition lists the Erasures that
+          you have to repeat.
+        runbook_url: https://docs.example/runbooks/SluiceErasedKeyRemains.md
     - alert: SluiceReplayFailed
       expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged\"\
         } == 0\n)\nunless\nmax by (kind, namespace, name, reason) (\n  min_over_time(\n    sluice_object_ready{kind=\"ReplayJob\"\
