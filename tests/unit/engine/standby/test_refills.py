@@ -115,11 +115,11 @@ async def test_an_erased_key_that_cannot_be_removed_blocks_the_failover_until_it
     await follow(world)
     assert pack in str(read_standby(world)["failoverBlockers"])
     promote(world, "Failover")
-    assert "Sluice deletes all of that topic's records" in (await advance(world, 3))["message"]
+    assert "You then have to repeat the Erasure" in (await advance(world, 3))["message"]
     assert read_keys(world) == [b"ann", b"bob", b"cat"]
     change_restore_from(world, allowMissing=["topics/accounts"])
     assert (await advance(world))["phase"] == "Completed"
-    assert (read_keys(world), read_standby(world)["incomplete"]) == ([], ["accounts"])
+    assert (read_keys(world), read_standby(world)["incomplete"]) == ([b"ann", b"bob", b"cat"], ["accounts"])
 
 
 @story
