@@ -4891,9 +4891,9 @@ spec:
                         type: string
                       state:
                         description: '`Filling`: at least one topic is being copied from its start. `Following`: all topics
-                          are filled, and receive new records. `SwitchingOver`: the primary is closing, and you can still
-                          cancel. `Promoting`: a failover is in progress, or a switchover is taking its last steps and can
-                          no longer be cancelled. `Promoted`: this cluster is the primary.'
+                          are filled, and the standby copies new records. `SwitchingOver`: the primary is closing, and you
+                          can still cancel. `Promoting`: a failover is in progress, or a switchover is taking its last steps
+                          and can no longer be cancelled. `Promoted`: this cluster is the primary.'
                         enum:
                         - Filling
                         - Following
@@ -4924,6 +4924,13 @@ spec:
                           type: string
                         type: array
                         description: The first 100 topics that are being filled.
+                      lostOnPrimary:
+                        items:
+                          type: string
+                        type: array
+                        description: Before the promotion, the first 100 topics of which the primary has lost records, for
+                          example in an unclean election. The standby keeps its copies of these topics until you fail over
+                          or delete them on the standby.
                       switchoverBlockers:
                         items:
                           type: string

@@ -128,7 +128,7 @@ class StandbyStatus(Model):
 
     id: str = Field(description="Id of this standby, for `spec.restoreFrom.promote.standbyId`.")
     state: StandbyState = Field(
-        description="`Filling`: at least one topic is being copied from its start. `Following`: all topics are filled, and receive new records. `SwitchingOver`: the primary is closing, and you can still cancel. `Promoting`: a failover is in progress, or a switchover is taking its last steps and can no longer be cancelled. `Promoted`: this cluster is the primary."
+        description="`Filling`: at least one topic is being copied from its start. `Following`: all topics are filled, and the standby copies new records. `SwitchingOver`: the primary is closing, and you can still cancel. `Promoting`: a failover is in progress, or a switchover is taking its last steps and can no longer be cancelled. `Promoted`: this cluster is the primary."
     )
     primary_kafka_id: str = Field(description="Id of the Kafka cluster that this standby follows, or has replaced.")
     timeline: int = Field(description="Number of the archive generation that this standby follows.")
@@ -145,6 +145,10 @@ class StandbyStatus(Model):
     )
     filling: list[str] | None = Field(
         default=None, description=f"The first {MOST_LISTED} topics that are being filled."
+    )
+    lost_on_primary: list[str] | None = Field(
+        default=None,
+        description=f"Before the promotion, the first {MOST_LISTED} topics of which the primary has lost records, for example in an unclean election. The standby keeps its copies of these topics until you fail over or delete them on the standby.",
     )
     switchover_blockers: list[str] | None = Field(
         default=None, description="The reasons why a switchover wouldn't start now. Not set if it would."

@@ -272,6 +272,11 @@ class Metrics:
             "1 while a standby is copying at least one topic from its start, and 0 otherwise.",
             ["namespace", "cluster"],
         )
+        self.standby_lost_on_primary = gauge(
+            "sluice_standby_lost_on_primary",
+            "1 while a standby keeps its copy of a topic because the primary has lost records of it, and 0 otherwise.",
+            ["namespace", "cluster"],
+        )
         self.previous_primary_open = gauge(
             "sluice_standby_previous_primary_open",
             "1 if the cluster that a promoted standby has replaced may still accept writes, and 0 if it is closed.",

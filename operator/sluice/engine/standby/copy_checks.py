@@ -31,6 +31,8 @@ class CopyChecks:
         enlarging_map: the ids on the standby of the topics that were last found to prevent trimming the offset map.
         removed: the names of the topics that were deleted for a refill, and haven't been created again yet.
         has_replaced_workers: a failover has deleted the workers, to find out whether a refill would get new ones.
+        losses_commit: the archive commit up to which all copied partitions were searched for losses of the primary.
+        announced: the names of the kept copies whose deletion for an Erasure was announced.
     """
 
     refills: dict[str, RefillVerification] = field(default_factory=dict)
@@ -38,3 +40,5 @@ class CopyChecks:
     enlarging_map: set[str] = field(default_factory=set)
     removed: set[str] = field(default_factory=set)
     has_replaced_workers: bool = False
+    losses_commit: int = 0
+    announced: set[str] = field(default_factory=set)

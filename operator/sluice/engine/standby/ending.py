@@ -43,6 +43,7 @@ from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.state_topics import list_newer_state, warn_of_newer_state, warn_of_omitted_state
 from sluice.plan.standby.tail import include_failover_tail, list_copied_ends
 from sluice.plan.standby.transactions import warn_of_aborted_transactions
+from sluice.plan.standby.vanished_groups import warn_of_revived_groups
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms
 
@@ -200,6 +201,7 @@ async def _compare_with_last_commit(step: StandbyPass, applied: NumberedPoint) -
         *warn_of_omitted_state(step.record, step.positions, applied.point, last),
         *step.late.list_warnings(),
         *warn_of_held_back(applied.point),
+        *warn_of_revived_groups(step.record.vanished_groups),
     ]
 
 
@@ -246,7 +248,7 @@ async def abandon_standby(
     final = _make_final_record(record, plan, status, positions, "")
     progress = assess_progress(record, {}, positions)
     warnings = [*progress.list_warnings(), *await _open_topics(current, final, positions)]
-    warnings += further_warnings
+    warnings += [*further_warnings, *warn_of_revived_groups(record.vanished_groups)]
     if record.promotion is not None and not record.promotion.is_opening:
         warnings.append(
             "Sluice couldn't cancel the promotion in the archive's bucket, so the primary may remain closed. Check the"

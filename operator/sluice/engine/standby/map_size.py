@@ -72,6 +72,8 @@ async def _find_worth_refilling(step: StandbyPass, wanted: Mapping[str, TopicAtP
 async def _can_afford_refill(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) -> bool:
     """A true copy is given up only while recent records are arriving, and no promotion is requested."""
     current = step.current
+    if step.record.losses:  # a copy that is kept for the primary's loss needs its old entries in any case
+        return False
     progress = assess_progress(step.record, wanted, step.positions)
     if not current.readiness.can_copy or progress.filling or find_wanted_promotion(current.restore_from, step.record):
         return False

@@ -16,18 +16,20 @@ from sluice.engine.runtime.reconciler import Context
 
 def measure_standby(context: Context, key: Key, standby: StandbyStatus | None) -> None:
     """Set the metrics of a standby, or of a promoted one. None removes them."""
-    complete_until = is_filling = may_be_open = None
+    complete_until = is_filling = has_lost = may_be_open = None
     if standby is not None and standby.state is StandbyState.PROMOTED:
         previous = standby.previous_primary
         may_be_open = previous is None or previous.state is PreviousPrimaryState.MAY_BE_OPEN
     elif standby is not None:
         is_filling = standby.state is StandbyState.FILLING or bool(standby.filling)
+        has_lost = bool(standby.lost_on_primary)
         if standby.complete_until is not None:
             complete_until = datetime.fromisoformat(standby.complete_until).timestamp()
     metrics = context.metrics
     for gauge, value in (
         (metrics.standby_complete_until, complete_until),
         (metrics.standby_filling, is_filling),
+        (metrics.standby_lost_on_primary, has_lost),
         (metrics.previous_primary_open, may_be_open),
     ):
         metrics.replace(key, gauge, {} if value is None else {(key.namespace, key.name): float(value)})

@@ -11,6 +11,7 @@ from sluice.engine.restore.finishing import commit_restored_groups
 from sluice.engine.restore.step import block_restore
 from sluice.engine.standby.fill_ranges import read_needed_starts
 from sluice.engine.standby.step import StandbyPass
+from sluice.engine.standby.vanished_groups import find_vanished_groups
 from sluice.journal import audit
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
@@ -28,8 +29,17 @@ from sluice.plan.standby.groups import (
     with_final_groups,
 )
 from sluice.plan.standby.handover import FinalState
+from sluice.plan.standby.lost_records import with_offsets_before_losses
 from sluice.plan.standby.needed_input import NeededStarts, is_worth_keeping, keep_unread_repartitions
+from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.topics import TRUNCATED, find_truncated_topics
+from sluice.plan.standby.vanished_groups import (
+    VanishedGroups,
+    list_application_groups,
+    rewind_to_losses,
+    select_still_vanished,
+    with_vanished_groups,
+)
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms
 
@@ -52,32 +62,74 @@ async def follow_offsets(
     still need are kept. This runs even if the workers have stopped, because a full disk may be the cause.
 
     ``applied`` is the restore point that all partitions have reached, and provides the groups' offsets. With a newer
-    point, a stream processor could skip input whose output hasn't reached the standby. If it is None, no group is set.
+    point, a stream processor could skip input whose output hasn't reached the standby. If it is None, groups are set
+    only in the partitions in which the primary has lost records.
+
     ``final`` is the state of a closed primary, whose groups replace those of ``applied``. ``is_last`` means that the
     standby is being promoted or opened.
     """
-    applied = applied and with_final_groups(applied, final)
-    archived_groups = applied.groups if applied else {}
+    await _save_vanished_groups(step, select_still_vanished(step.record.vanished_groups, applied or newest))
+    chosen = _choose_groups(step.record, newest, applied, final)
     needed_starts = {} if final else await _find_needed_starts(step, newest, applied or newest, is_last=is_last)
-    offsets = choose_primary_offsets(step.record, step.positions, newest, archived_groups, needed_starts, audit.TOPIC)
+    offsets = choose_primary_offsets(step.record, step.positions, newest, chosen.groups, needed_starts, audit.TOPIC)
     translated = await _translate(step, offsets)
     first_offsets = await _trim_partitions(step, offsets, translated, is_last=is_last)
     if not is_last and step.is_due("map", _TRIM_MAP_EVERY):
         await _trim_map(step, offsets)
-    if applied is None:
+    followed = offsets.starts.keys() if applied else offsets.starts.keys() & step.record.losses.keys()
+    if applied is None and not followed:
         return
 
     admin = step.current.admin
     wanted = translate_primary_groups(offsets.groups, translated, first_offsets)
-    commits = StandbyCommits(wanted, translate_primary_metadata(step.record, applied))
-    changes = plan_standby_groups(commits, await _read_commits(admin), offsets.starts, is_last=is_last)
+    commits = StandbyCommits(wanted, translate_primary_metadata(step.record, chosen))
+    changes = plan_standby_groups(commits, await _read_commits(admin), followed, is_last=is_last)
+    if final is None and await _keep_vanished_groups(step, applied or newest, changes.deletions, wanted):
+        await follow_offsets(step, newest, applied, is_last=is_last)
+        return
     for group in changes.deletions:
         await admin.delete_group(group)
     await commit_restored_groups(step.current, changes.commits.offsets, changes.commits.metadata)
     step.known.groups = len(wanted)
-    step.known.groups_time = format_ms(applied.complete_ms)
+    if applied is not None:
+        step.known.groups_time = format_ms(applied.complete_ms)
     if not is_last:
         await _require_no_members(admin, sorted(wanted))
+
+
+def _choose_groups(
+    record: StandbyRecord, newest: RestorePoint, applied: RestorePoint | None, final: FinalState | None
+) -> RestorePoint:
+    """A restore point whose groups have the primary's offsets that the standby's groups should get."""
+    if applied is None:
+        point = replace(newest, groups={}, streams_metadata=None)
+    elif final is None:
+        point = with_vanished_groups(applied, record.vanished_groups)
+    else:
+        point = with_final_groups(applied, final)
+    return with_offsets_before_losses(point, record)
+
+
+async def _keep_vanished_groups(
+    step: StandbyPass, point: RestorePoint, deletions: Iterable[str], wanted: Iterable[str]
+) -> bool:
+    """Record the groups that have all vanished before this restore point, and return whether there are new ones.
+
+    The search runs if a group is about to be deleted, or if only the copies that were kept for a loss have groups.
+    """
+    known = step.record.vanished_groups
+    missing = set(deletions if list_application_groups(point) else (*deletions, *wanted)).difference(
+        point.groups, known
+    )
+    if not missing:
+        return False
+    found = await find_vanished_groups(step, point, lambda earlier: not missing.isdisjoint(earlier.groups))
+    await _save_vanished_groups(step, {**known, **found})
+    return not missing.isdisjoint(found)
+
+
+async def _save_vanished_groups(step: StandbyPass, vanished: VanishedGroups) -> None:
+    await step.save(replace(step.record, vanished_groups=rewind_to_losses(vanished, step.record)))
 
 
 async def _trim_partitions(
@@ -176,7 +228,8 @@ async def _translate(step: StandbyPass, offsets: PrimaryOffsets) -> dict[TopicPa
         # The map may have been trimmed together with deleted records.
         if any(offset >= offsets.starts[place] for offset in untranslated):
             unmapped.add(place.topic)
-    unmapped -= {place.topic for place in offsets.untrimmed}  # a group that was rewound there only repeats more
+    # In Sluice's own topics, a group that was rewound only repeats more.
+    unmapped -= {place.topic for place in offsets.untrimmed if place not in record.losses}
     await _mark_outdated(step, unmapped, _UNMAPPED)
     return translated
 

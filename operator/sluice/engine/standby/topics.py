@@ -21,6 +21,7 @@ from sluice.engine.standby.archive_selection import check_archive_selection
 from sluice.engine.standby.failover_refills import limit_refills_in_failover
 from sluice.engine.standby.fill_ranges import find_state_fill_ends, read_needed_starts
 from sluice.engine.standby.key_removal import remove_erased_keys
+from sluice.engine.standby.lost_records import announce_deletions, note_primary_losses
 from sluice.engine.standby.map_size import find_topics_enlarging_map
 from sluice.engine.standby.refill_verification import verify_refills
 from sluice.engine.standby.residency import check_residency
@@ -58,6 +59,7 @@ from sluice.plan.standby.topics import (
     decide_removal,
     follow_rejections,
     follow_settings,
+    is_kept_for_loss,
     is_scanning_keys,
 )
 from sluice.plan.text import describe_partitions, name_items
@@ -82,6 +84,7 @@ async def follow_topics(
     on_standby = await _describe_copies(step)
 
     # Update the record from the archive, and remove the keys and topics that the standby must no longer have.
+    await note_primary_losses(step)
     await _note_changes(step, newest, wanted)
     await remove_erased_keys(step, newest, on_standby)
     with step.collect_problems():
@@ -248,6 +251,8 @@ async def _remove_topics(
     """Delete the topics that can safely be removed or filled again, and take them out of the standby's record."""
     removals = await _list_removals(step, newest, wanted, found)
     safe = await _select_safe_removals(step, workers, newest, wanted, removals)
+    kept_copies = {name for name in removals if is_kept_for_loss(step.record.topics[name], found.get(name))}
+    safe -= announce_deletions(step, kept_copies)
     # The audit log also has the standby's own entries. It is copied again instead, and its readers drop duplicates.
     deleting = {name: step.record.topics[name].target_id for name in safe if name != audit.TOPIC}
     failed = _collect_refusals(step, await step.current.admin.delete_topics(deleting)) if deleting else set()
@@ -374,6 +379,7 @@ async def _add_partitions(
             starts[fill.shard][place] = fill.start
     await workers.pause(current)
     await reset_positions(current.admin, current.context.fence, current.run_name, record.parallelism, starts)
+    step.known.checks.losses_commit = 0  # a new fill can end before a loss that the search has passed
     await step.save(extended)
     await step.read_positions()
     return found

@@ -23,6 +23,10 @@ GAP_CAUSES: Final = {
     GapCause.COMPACTED: "Kafka may have removed tombstones from them before they were archived",
     GapCause.REPLACED: "Kafka lost them in an unclean leader election",
 }
+_REPLACED_ON_STANDBYS: Final = (
+    ". Restore points from before an unclean election still contain the lost records. If this cluster has a standby, it"
+    " keeps its copy of such a partition and adds no new records to it, so run kubectl sluice standby show there"
+)
 
 
 @dataclass(frozen=True)
@@ -168,4 +172,5 @@ def describe_gaps(gaps: Iterable[Gap], names: Mapping[str, str]) -> str:
         f"the archive has {format_count(len(listed), 'gap')} in {join_some(topics)}, such as offsets {gap.first} to"
         f" {gap.end - 1} of {name}: {GAP_CAUSES[gap.cause]}. Replays and restores report every gap that affects them"
         + (remedy if any(each.cause is GapCause.EXPIRED for each in listed) else "")
+        + (_REPLACED_ON_STANDBYS if any(each.cause is GapCause.REPLACED for each in listed) else "")
     )

@@ -15,7 +15,8 @@ _FOLLOWS: Final = (
 )
 _KEEPS_COPY: Final = (
     "a copy of the topic remains there, because the topic has left the archive without a confirmation from this"
-    " cluster. Run kubectl sluice standby show for the standby, and delete the topic there if it is still listed"
+    " cluster, or because this cluster has lost records of it. Run kubectl sluice standby show for the standby, and"
+    " delete the topic there if it is still listed"
 )
 _OF_PREVIOUS_PRIMARY: Final = (
     "it stopped following the archive when the primary was replaced, so it may keep the key. Delete that cluster, if it"
@@ -45,7 +46,7 @@ def list_standby_copies(handover: Handover, topic: str, *, is_hidden: bool = Tru
     """The standbys that follow an archive and may still have the erased key, except one that was promoted.
 
     ``is_hidden`` is whether the archive hides the key. If it doesn't, a standby is listed only if it may have records
-    that the archive doesn't: it has kept a topic that left the archive, or another standby was promoted.
+    that the archive doesn't: it has kept a copy that no longer follows, or another standby was promoted.
     """
     promoted = handover.request.kafka_id if handover.request and name_new_primary(handover) else None
     copies = []

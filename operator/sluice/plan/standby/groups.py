@@ -82,7 +82,7 @@ def choose_primary_offsets(
     for archived_as, place, start in _list_copied_partitions(record, positions, newest):
         places[archived_as] = place
         starts[place] = start
-        kept[place] = min(start, needed.get(archived_as, start))
+        kept[place] = start if place in record.losses else min(start, needed.get(archived_as, start))
     groups = {}
     for group, offsets in archived.items():
         if group.startswith(WORKERS_GROUPS):
@@ -92,7 +92,7 @@ def choose_primary_offsets(
             # A group whose offset the primary had already deleted continues at the first record that was left.
             groups[group] = {place: max(offset, kept[place]) for place, offset in copied.items()}
     # The audit log has the standby's own entries too, and Kafka deletes nothing on request from a compacted topic.
-    untrimmed: set[TopicPartition] = set()
+    untrimmed = set(record.losses)
     for topic in record.topics.values():
         if topic.is_journal and (topic.name == audit_topic or topic.is_compacted):
             untrimmed.update(topic.places)
@@ -102,13 +102,20 @@ def choose_primary_offsets(
 def _list_copied_partitions(
     record: StandbyRecord, positions: Positions, point: RestorePoint
 ) -> Iterator[tuple[PartitionId, TopicPartition, int]]:
-    """Yield each partition that the standby copies: its id in the archive, its name here, and its first offset."""
+    """Yield each partition that the standby copies: its id in the archive, its name here, and its first offset.
+
+    A partition in which the primary has lost records has its first offset from before the loss. If the groups' offsets
+    of that time are unknown, it is left out, so that the groups remain as they are on the standby.
+    """
+    for place, loss in record.losses.items():
+        if loss.groups is not None and place in positions:
+            yield record.identify(place), place, loss.start
     for at_point in point.topics:
         topic = record.topics.get(at_point.name)
         if topic is None or topic.source_id != at_point.topic_id:
             continue
         for place, start in zip(topic.places, at_point.starts, strict=False):
-            if place in positions:
+            if place in positions and place not in record.losses:
                 yield PartitionId(topic.source_id, place.partition), place, start
 
 

@@ -156,7 +156,7 @@ class Handover:
         copied_commit: the last archive commit that all of these partitions have applied.
         incomplete: the topics in which the standby may also be missing records below these offsets.
         state_topics: after a failover, the topics whose stranded records wouldn't match the groups' offsets.
-        kept_topics: by a standby's Kafka id, the ids and names of its topics that have left the archive.
+        kept_topics: by a standby's Kafka id, the ids and names of its topics that no longer follow the archive.
         loss: the previous primary's response to ``copied``.
         denied: the Deny ACLs that the primary's operator may have created. It lists each before it creates it, and
             until it has deleted it, so that it never deletes another's ACL and never leaves its own behind.

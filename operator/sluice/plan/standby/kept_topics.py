@@ -46,8 +46,11 @@ def follow_return(topic: StandbyTopic) -> StandbyTopic:
 
 
 def list_kept_by(handover: Handover, record: StandbyRecord) -> Handover:
-    """The agreement in which this standby lists the topics that it keeps now."""
-    own = {topic.source_id: name for name, topic in record.topics.items() if topic.archived_until}
+    """The agreement in which this standby lists the topics that it keeps now.
+
+    These include the topics of which the primary has lost records, so that the primary's Erasures report the copies.
+    """
+    own = {topic.source_id: name for name, topic in record.topics.items() if topic.archived_until or topic.losses}
     listed = {**handover.kept_topics, record.kafka_id: own}
     return replace(handover, kept_topics={id_: of for id_, of in listed.items() if of and id_ in handover.standbys})
 

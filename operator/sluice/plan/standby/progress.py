@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from sluice.plan.archive.commits import TopicAtPoint
 from sluice.plan.restore.frozen_plan import ArchiveHole, describe_holes
 from sluice.plan.restore.missing_records_confirmation import name_holes
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.kept_topics import describe_kept_topics
+from sluice.plan.standby.lost_records import (
+    PRIMARY_LOSS,
+    LossKeptCopy,
+    assess_kept_copy,
+    describe_ways_out,
+    warn_of_kept_copies,
+)
 from sluice.plan.standby.record import StandbyRecord, StandbyTopic
-from sluice.plan.standby.topics import explain_outdated, has_positions
+from sluice.plan.standby.topics import POSITIONS_LOST, RECREATED, explain_outdated, has_positions
 from sluice.plan.text import name_items
 
 
@@ -23,13 +30,14 @@ class StandbyProgress:
         commit: the last archive commit that all following partitions have applied; None if no partition follows yet.
         oldest_commit: the same with the partitions that have stopped, or whose topics have left the archive.
         filling: the topics that are missing, or that are being copied from their start.
-        outdated: the topics that wait until the archive can fill them again, with the reasons.
+        outdated: the topics that are no true copies, with the reasons. All but the ``lost`` ones wait for a refill.
         holes: ranges with offsets that the primary has, but that the workers couldn't get from the archive.
         gaps: the same for offsets that the primary has deleted too.
         mixed: the topics to which a client of the standby has written.
         without_tail: the topics to which a failover has yet to append the tail of its restore point.
         kept: the topics that have left the archive without a confirmation from the primary.
         erasing: the topics that may still contain an erased key, and that a promotion waits for.
+        lost: the topics of which the primary has lost records, and whose copies the standby keeps.
     """
 
     commit: int | None
@@ -42,6 +50,7 @@ class StandbyProgress:
     without_tail: Sequence[str] = ()
     kept: Sequence[str] = ()
     erasing: Sequence[str] = ()
+    lost: Mapping[str, LossKeptCopy] = field(default_factory=dict)
 
     def has_reached(self, commit: int) -> bool:
         """Whether every partition that can follow has applied this commit, and contains no erased key."""
@@ -57,14 +66,18 @@ class StandbyProgress:
         return waits
 
     def list_kept(self) -> list[str]:
-        """The reason against a switchover, if there are ``kept`` topics."""
-        return [describe_kept_topics(self.kept)] if self.kept else []
+        """The reasons against a switchover that come from ``kept`` and ``lost`` topics."""
+        reasons = [describe_ways_out(self.lost.values())] if self.lost else []
+        if unconfirmed := [name for name in self.kept if name not in self.lost]:
+            reasons.append(describe_kept_topics(unconfirmed))
+        return reasons
 
     def list_outdated(self) -> list[str]:
-        """A message for each reason for which topics are outdated."""
+        """A message for each reason for which topics wait for a refill."""
         by_reason: dict[str, list[str]] = {}
         for name, reason in self.outdated.items():
-            by_reason.setdefault(reason, []).append(name)
+            if name not in self.lost:
+                by_reason.setdefault(reason, []).append(name)
         return [
             f"{name_items('topic', names)} may be missing records or differ from the primary, because {reason}"
             for reason, names in by_reason.items()
@@ -72,7 +85,7 @@ class StandbyProgress:
 
     def list_warnings(self) -> list[str]:
         """The known differences between the standby and the primary."""
-        warnings = self.list_outdated()
+        warnings = [*warn_of_kept_copies(self.lost.values()), *self.list_outdated()]
         if self.kept:
             warnings.append(
                 f"{name_items('topic', self.kept)} left the archive, and may be missing records or may have been"
@@ -112,6 +125,8 @@ def assess_progress(
     for name in sorted(given_up):
         if name in wanted:
             outdated[name] = "the failover didn't wait for all records"
+    lost = _assess_kept_copies(record, wanted, positions, outdated)
+    outdated |= dict.fromkeys(lost, PRIMARY_LOSS)
     holes, gaps = _find_missing_ranges(topics, wanted, positions)
     return StandbyProgress(
         commit=min(commits, default=None),
@@ -123,7 +138,24 @@ def assess_progress(
         mixed=sorted(name for name, topic in record.topics.items() if topic.has_other_records),
         kept=sorted(name for name, topic in record.topics.items() if topic.archived_until),
         erasing=sorted(name for name, topic in record.topics.items() if topic.key_removal and name not in given_up),
+        lost=lost,
     )
+
+
+def _assess_kept_copies(
+    record: StandbyRecord, wanted: Mapping[str, TopicAtPoint], positions: Positions, outdated: Mapping[str, str]
+) -> dict[str, LossKeptCopy]:
+    """The topics of which the primary has lost records, each with a reason that would otherwise cause a refill."""
+    copies = {}
+    for name in sorted({place.topic for place in record.losses}):
+        topic = record.topics[name]
+        reason = outdated.get(name, "")
+        if name in wanted and wanted[name].topic_id != topic.source_id:
+            reason = RECREATED
+        elif not has_positions(topic, positions):
+            reason = POSITIONS_LOST
+        copies[name] = assess_kept_copy(topic, positions, "" if reason == PRIMARY_LOSS else reason)
+    return copies
 
 
 def _select_continuable_topics(
@@ -139,19 +171,25 @@ def _select_continuable_topics(
 
 def _is_filling(topic: StandbyTopic, wanted: TopicAtPoint | None, positions: Positions) -> bool:
     """Whether a topic has to be replaced or extended, or has a partition that is being copied from its start."""
-    if wanted is not None and (wanted.topic_id != topic.source_id or len(wanted.ends) > len(topic.fills)):
+    if _needs_replacement(topic, wanted, positions):
+        return not topic.losses
+    if wanted is not None and len(wanted.ends) > len(topic.fills):
         return True
     for place in topic.places:
-        if place not in positions:
-            return True
         note = positions[place].note
         if not note.commit and not note.outdated:
             return True
     return False
 
 
+def _needs_replacement(topic: StandbyTopic, wanted: TopicAtPoint | None, positions: Positions) -> bool:
+    return (wanted is not None and wanted.topic_id != topic.source_id) or not has_positions(topic, positions)
+
+
 def _list_followed_commits(topic: StandbyTopic, positions: Positions) -> list[int]:
     """The archive commit that each of a topic's following partitions has applied."""
+    if topic.losses and not has_positions(topic, positions):  # no worker gets it, and no refill will change that
+        return []
     notes = [positions[place].note for place in topic.places if place in positions]
     return [topic.find_applied_commit(note) for note in notes if note.commit and not note.outdated]
 

@@ -207,7 +207,7 @@ def _list_reasons_to_wait(progress: StandbyProgress, delay: timedelta | None) ->
     """The reasons why the standby isn't close enough behind its primary to start a switchover."""
     if waits := progress.list_waits():
         return waits
-    if delay is not None and delay > _LONGEST_DELAY and not progress.kept:
+    if delay is not None and delay > _LONGEST_DELAY and not progress.list_kept():
         return [
             f"the standby is more than {describe_duration(_LONGEST_DELAY)} behind. Check the conditions of the"
             " primary's Archive, and the logs of the standby's workers. An open transaction on the primary also delays"

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
+from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
@@ -55,6 +56,41 @@ class KeyFingerprint:
     value: str
 
 
+class SavedOffset(NamedTuple):
+    """A group's committed offset on the primary, with the metadata of Kafka Streams."""
+
+    offset: int
+    metadata: str
+
+
+@dataclass(frozen=True)
+class PrimaryLoss:
+    """The state of a partition before the primary lost records of it. None stands for a value that is unknown.
+
+    Attributes:
+        first: the first offset that the primary has lost.
+        commit: the last archive commit whose records the copy gets.
+        complete_ms: the time of the last restore point up to that commit.
+        start: the first offset that the groups could need before the loss.
+        groups: the groups' offsets before the loss.
+    """
+
+    first: int | None
+    commit: int
+    complete_ms: int | None = None
+    start: int = 0
+    groups: Mapping[str, SavedOffset] | None = None
+
+
+@dataclass(frozen=True)
+class VanishedGroup:
+    """A group's ``offsets`` by topic id and partition, from the last restore point before all groups disappeared."""
+
+    time_ms: int
+    expires_ms: int
+    offsets: Mapping[str, Mapping[int, SavedOffset]]
+
+
 @dataclass(frozen=True)
 class StandbyTopic:
     """A topic of the standby, which is a copy of the primary's topic with the id ``source_id``.
@@ -70,6 +106,7 @@ class StandbyTopic:
         key_removal: set while it may contain an erased key.
         erased_keys: the fingerprints of those keys.
         residency: the regions that the primary last allowed, for when the topic has left the archive.
+        losses: by number, the partitions in which the primary has lost records. Such a topic isn't filled again.
     """
 
     name: str
@@ -88,6 +125,7 @@ class StandbyTopic:
     key_removal: KeyRemoval | None = None
     residency: tuple[str, ...] = ()
     erased_keys: tuple[KeyFingerprint, ...] = ()
+    losses: Mapping[int, PrimaryLoss] = field(default_factory=dict)
 
     @property
     def places(self) -> list[TopicPartition]:
@@ -161,6 +199,7 @@ class StandbyRecord:
         has_late_erasure: a key was erased while it took over, so it has to remove that key before it opens.
         random_id: the id that it got at its start. Empty if release 0.4.0 has started it, or has written the record.
         takeover: its last attempt to become the primary. A cancellation keeps it, since the write may yet arrive.
+        vanished_groups: the groups that it keeps although the primary no longer has them.
     """
 
     archive: str
@@ -182,6 +221,7 @@ class StandbyRecord:
     primary_approvals: int = 0
     takeover: TakeoverAttempt | None = None
     extensions: tuple[RequestExtension, ...] = ()
+    vanished_groups: Mapping[str, VanishedGroup] = field(default_factory=dict)
 
     @property
     def id(self) -> str:
@@ -215,6 +255,12 @@ class StandbyRecord:
         return {place: fill for topic in topics for place, fill in zip(topic.places, topic.fills, strict=True)}
 
     @cached_property
+    def losses(self) -> dict[TopicPartition, PrimaryLoss]:
+        """The partitions in which the primary has lost records."""
+        topics = self.topics.items()
+        return {TopicPartition(name, number): loss for name, topic in topics for number, loss in topic.losses.items()}
+
+    @cached_property
     def mapped(self) -> dict[TopicPartition, MappedPartition]:
         """Each partition as the offset map refers to it."""
         return {
@@ -227,6 +273,10 @@ class StandbyRecord:
         """The topics, for the steps that a standby shares with a restore. It has no restore point and no groups."""
         topics = [topic.as_restored() for _, topic in sorted(self.topics.items())]
         return RestorePlan(self.archive_id, self.kafka_id, 0, 0, 0, self.parallelism, topics, {}, (), 0, ())
+
+    def identify(self, place: TopicPartition) -> PartitionId:
+        """The id of one of its partitions in the archive."""
+        return PartitionId(self.topics[place.topic].source_id, place.partition)
 
     def with_topics(self, *topics: StandbyTopic) -> StandbyRecord:
         """The record with these topics added or replaced."""

@@ -26,6 +26,7 @@ from sluice.plan.standby.open_now import warn_of_ignored_open_now
 from sluice.plan.standby.progress import StandbyProgress
 from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
 from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.standby.vanished_groups import warn_of_vanished_groups
 from sluice.plan.text import join_sentences
 
 
@@ -82,7 +83,7 @@ def _describe_following(
     seen: ObservedStandby, blockers: PromotionBlockers, decision: PromotionDecision, now: datetime
 ) -> RestoreStatus:
     """A status that shows how far the standby has followed, and what would block its promotion."""
-    filling = sorted({*seen.progress.filling, *seen.progress.outdated})
+    filling = _list_filling(seen.progress)
     switchover_blockers = list(blockers.of_switchover)
     if decision.action is PromotionAction.BLOCK and _is_cancelled(seen):
         switchover_blockers.append(decision.message)
@@ -94,11 +95,17 @@ def _describe_following(
         delay_seconds=standby_status.measure_delay_seconds(seen.complete_until, now),
         groups_time=seen.groups_time,
         filling=filling[:MOST_LISTED] or None,
+        lost_on_primary=list(seen.progress.lost)[:MOST_LISTED] or None,
         switchover_blockers=switchover_blockers or None,
         failover_blockers=[*blockers.problems, *seen.progress.list_waits()] or None,
         stop_clients_because=(primary and primary.stop_clients_because) or None,
         long_transactions=None if long_transactions is None else list(long_transactions),
     )
+
+
+def _list_filling(progress: StandbyProgress) -> list[str]:
+    """The topics that are being filled, or that wait for a refill."""
+    return sorted({*progress.filling, *(progress.outdated.keys() - progress.lost.keys())})
 
 
 def _choose_state(seen: ObservedStandby) -> StandbyState:
@@ -107,7 +114,7 @@ def _choose_state(seen: ObservedStandby) -> StandbyState:
         return StandbyState.PROMOTING
     if promotion.is_own_request(seen.handover, seen.record):
         return StandbyState.SWITCHING_OVER
-    if seen.progress.filling or seen.progress.outdated:
+    if _list_filling(seen.progress):
         return StandbyState.FILLING
     return StandbyState.FOLLOWING
 
@@ -124,6 +131,7 @@ def _list_warnings(seen: ObservedStandby) -> list[str]:
         *warn_of_unlisted_failover(primary, seen.record.id),
         *seen.warnings,
         *seen.progress.list_warnings(),
+        *warn_of_vanished_groups(seen.record.vanished_groups),
         *standby_status.warn_of_other_topics(seen.newest.point),
         *warn_of_dropped_metadata(seen.newest.point, WORKERS_GROUPS),
         *warn_of_open_standby(seen.cluster),

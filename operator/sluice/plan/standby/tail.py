@@ -55,6 +55,9 @@ def list_copied_ends(
 ) -> dict[TopicPartition, int]:
     """The offsets below which the standby has all records. Open transactions before a tail may commit later."""
     ends = {place: position.offset for place, position in positions.items()}
+    for place, loss in record.losses.items():
+        if place in ends and loss.first is not None:  # the primary has other records at the later offsets
+            ends[place] = min(ends[place], loss.first)
     if record.tail_commit:
         for each in _list_partitions(record, positions, point):
             ends[each.place] = min(ends[each.place], last.find_offset(each.archived_as))

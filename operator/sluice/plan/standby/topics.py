@@ -3,6 +3,7 @@
 There is one solution for a topic that has stopped being a true copy: delete it, and copy it again from the newest
 restore point. This is called a *refill*. The standby may have the last good copy of a record, so it deletes a topic
 only if the archive has been read and can replace it, or if the primary has confirmed that nobody needs it.
+The archive can't replace a copy with records that the primary has lost, so only a person or an Erasure removes that.
 """
 
 from __future__ import annotations
@@ -20,14 +21,17 @@ from sluice.plan.replay.position.restore_stall_reason import TARGET_TRUNCATED
 from sluice.plan.restore import targets
 from sluice.plan.restore.inherited_defaults import assume_missing_defaults, inherit_defaults, keep_possible_table
 from sluice.plan.restore.progress import Positions
+from sluice.plan.standby.lost_records import PRIMARY_LOSS
 from sluice.plan.standby.needed_input import NeededStarts
 from sluice.plan.standby.record import KeyRemoval, PartitionFill, StandbyRecord, StandbyTopic
 
 TRUNCATED: Final = "the standby has lost records that it had copied"
 EXTRA_PARTITIONS: Final = "somebody has added partitions on the standby"
+RECREATED: Final = "it was deleted and created again on the primary"
+POSITIONS_LOST: Final = "the workers' committed offsets were deleted or have expired"
 _OUTDATED: Final = {
     TARGET_TRUNCATED: TRUNCATED,
-    "Replaced": "the primary has lost records in an unclean leader election",
+    "Replaced": PRIMARY_LOSS,
     "Compacted": "the archive may have missed tombstones",
     "Expired": "records expired from the archive before the standby had copied them",
 }
@@ -128,7 +132,14 @@ def find_truncated_topics(
 def explain_outdated(topic: StandbyTopic, positions: Positions) -> str:
     """The reason why a topic is no longer a true copy; empty if it is one."""
     words = (positions[place].note.outdated for place in topic.places if place in positions)
-    return topic.outdated or next((_OUTDATED.get(word, word) for word in words if word), "")
+    reasons = [_OUTDATED.get(word, word) for word in words if word]
+    # The primary's loss has messages of its own, which must not hide another reason.
+    return topic.outdated or min(reasons, key=PRIMARY_LOSS.__eq__, default="")
+
+
+def is_kept_for_loss(topic: StandbyTopic, found: TopicDescription | None) -> bool:
+    """Whether the standby still has its copy of a topic of which the primary has lost records."""
+    return bool(topic.losses) and found is not None and found.id == topic.target_id and is_restorable(topic.name)
 
 
 def decide_removal(
@@ -149,17 +160,21 @@ def decide_removal(
     Kafka. Each is None if the topic isn't there. The second field of a `TopicRemoval` says whether it is urgent, which
     means that not even a failover could use the copy.
     """
+    must_erase = topic.key_removal is KeyRemoval.REFILLING and topic.name not in given_up
+    # Somebody who deletes the damaged topic on the primary, or creates it again, may count on this copy.
+    if is_kept_for_loss(topic, found) and not must_erase:
+        return None
     if topic.archived_until and topic.source_id in removed:
         return TopicRemoval("it was deleted on the primary, or is no longer archived", True, needs_replacement=False)
     if not is_restorable(topic.name):  # an earlier release has copied it
         return TopicRemoval("it is an internal topic of the primary's brokers", True, needs_replacement=False)
     if wanted is not None and wanted.topic_id != topic.source_id:
-        return TopicRemoval("it was deleted and created again on the primary", True, needs_replacement=False)
+        return TopicRemoval(RECREATED, True, needs_replacement=False)
     if found is None or found.id != topic.target_id:
         return TopicRemoval("it was deleted on the standby", True, needs_replacement=False)
     if topic.name in given_up:
         return None
-    if topic.key_removal is KeyRemoval.REFILLING:
+    if must_erase:
         return TopicRemoval("a key was erased", True)
     if wanted is None:
         return None
@@ -171,7 +186,7 @@ def _decide_refill(
 ) -> TopicRemoval | None:
     """The removal of a topic that the restore point ``wanted`` can replace by a better copy; otherwise None."""
     if not has_positions(topic, positions):
-        return TopicRemoval("the workers' committed offsets were deleted or have expired", True)
+        return TopicRemoval(POSITIONS_LOST, True)
     if len(found.partitions) > max(len(wanted.ends), len(topic.fills)):  # a cancelled failover may have added some
         return TopicRemoval(EXTRA_PARTITIONS, False)
     if why := explain_outdated(topic, positions):

@@ -93,11 +93,6 @@ def create_again(world):
     world.primary.produce("orders", 0, b"new")
 
 
-def elect_unclean(world):
-    world.primary.topics["orders"].partitions[1].elect_unclean(0)
-    world.primary.produce("orders", 1, b"other 0", b"other 1", b"other 2")
-
-
 def delete_positions(world):
     world.kafka.delete_group(next(name for name in world.kafka.groups if name.startswith("sluice-restore")))
 
@@ -106,7 +101,6 @@ def delete_positions(world):
     ("change", "reason"),
     [
         (create_again, "it was deleted and created again on the primary"),
-        (elect_unclean, "the primary has lost records in an unclean leader election"),
         (lambda world: world.kafka.topics["orders"].partitions[0].elect_unclean(0), "the standby has lost records"),
         (lambda world: world.kafka.delete_records("orders", 0, 2), "the standby has lost records"),
         (delete_positions, "the workers' committed offsets were deleted or have expired"),

@@ -1,0 +1,77 @@
+"""Finds the last offsets of the primary's groups, if all of them have disappeared at once."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+from sluice.archive.catalog import Catalog
+from sluice.archive.errors import DamagedArchiveError
+from sluice.engine.standby.step import StandbyPass
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.archive.commits import RestorePoint
+from sluice.plan.standby.vanished_groups import (
+    VanishedGroups,
+    list_application_groups,
+    save_last_offsets,
+    select_still_vanished,
+)
+
+_KAFKA_RETENTION_MINUTES: Final = 7 * 24 * 60
+
+
+async def find_vanished_groups(
+    step: StandbyPass, point: RestorePoint, has_groups: Callable[[RestorePoint], object]
+) -> VanishedGroups:
+    """The groups of the last restore point before ``point`` that ``has_groups``, if the next one has no group at all.
+
+    The standby sets its groups from only some restore points, and a busy group may be back by the next of these. So the
+    search goes back in growing steps, and then halves the range.
+    """
+    first, later = await _find_range(step.repository.catalog, point)
+    following = point
+    last = None
+    earlier = 0
+    distance = 1
+    while later > (first if last is None else earlier + 1):
+        number = max(first, later - distance) if last is None else (earlier + later) // 2
+        distance *= 2
+        candidate = await read_sound_point(step, number)
+        if candidate is not None and has_groups(candidate):
+            last, earlier = candidate, number
+        else:
+            following, later = candidate or following, number
+    if last is None or list_application_groups(following):
+        return {}
+    return select_still_vanished(save_last_offsets(last, await _read_retention_ms(step)), point)
+
+
+async def _find_range(catalog: Catalog, point: RestorePoint) -> tuple[int, int]:
+    """The commits of the oldest restore point and of ``point``."""
+    try:
+        newest = await catalog.find_point(point.time_ms)
+    except DamagedArchiveError:
+        newest = catalog.head
+    first = catalog.amendments.expiry.first_commit
+    with suppress(DamagedArchiveError):
+        oldest = await catalog.find_next_point(first)
+        first = oldest.number if oldest else first
+    return first, newest.number if newest else 0
+
+
+async def read_sound_point(step: StandbyPass, commit: int) -> RestorePoint | None:
+    """The newest restore point up to this commit, unless it has expired or is damaged."""
+    try:
+        found = await step.read_point_before(commit)
+    except DamagedArchiveError:  # an old commit must not prevent a failover
+        return None
+    return found.point if found else None
+
+
+async def _read_retention_ms(step: StandbyPass) -> int:
+    """The archive doesn't contain the primary's setting, so the standby's own stands in for it."""
+    minutes = None
+    with suppress(KafkaRefusedError):  # some services hide their brokers
+        minutes = await step.current.admin.describe_broker_value("offsets.retention.minutes")
+    return int(minutes or _KAFKA_RETENTION_MINUTES) * 60_000
