@@ -698,3 +698,24 @@ def test_a_failover_that_ends_as_an_independent_copy_is_no_success(regions):
     printed = run("standby failover west --reason INC-1 --open-now", 3)
     assert printed.stdout == "west: north is the primary\n"
     assert "warning: use north\nwest is open as an independent copy" in printed.stderr
+
+
+KEPT = "this cluster has kept its copy of orders-0, which is complete until 2027-01-01T09:00:00Z"
+
+
+def test_a_kept_copy_is_shown_with_its_time_wherever_somebody_decides_on_a_failover(regions):
+    regions.change(report(lostOnPrimary=["orders"], switchoverBlockers=["the primary has lost records"]))
+    regions.change({"status": {"restore": {"warnings": [KEPT]}}})
+    shown = " ".join(run("standby show west", 1).stdout.split())
+    assert "Failover: possible, but with an outdated copy of topic orders" in shown
+    assert KEPT in shown
+    assert "delay 9s, with an outdated copy of topic orders" in " ".join(run("status").stdout.split())
+    on_dashboard = summarise_cluster(regions.objects["west"], datetime.now(UTC)).as_json()["standby"]
+    assert (on_dashboard["lostOnPrimary"], on_dashboard["warnings"]) == (["orders"], [KEPT])
+    printed = run("standby failover west --reason INC-1 --timeout 0", 3).stderr
+    assert KEPT in printed.split("requested a failover")[0]
+
+
+def test_a_failover_is_not_just_possible_while_a_topic_waits_for_a_refill(regions):
+    regions.change(report(state="Filling", filling=["clicks"], switchoverBlockers=["clicks is outdated"]))
+    assert "Failover:      possible, but with the incomplete topic clicks" in run("standby show west", 1).stdout

@@ -117,7 +117,7 @@ async def _promote(kube: Kube, cluster: Cluster, standby: StandbyStatus, flags: 
     promote: dict[str, Any] = {field: value for field, value in promotion.manifest().items() if value}
     is_new = pending is None or _drop_open_now(promotion) != _drop_open_now(pending)
     if flags.mode is PromotionMode.FAILOVER:
-        print_note(describe_delay_before_failover(standby, datetime.now(UTC)))
+        _print_possible_loss(cluster, standby)
     if is_new:
         await _review_new_request(kube, cluster, standby, promotion, flags)
     if flags.dry_run:
@@ -138,6 +138,12 @@ async def _promote(kube: Kube, cluster: Cluster, standby: StandbyStatus, flags: 
     with explain_interruption("\n".join(flags.advise(cluster))):
         cluster = await _follow_promotion(kube, cluster, flags)
     return await _finish(kube, cluster, flags)
+
+
+def _print_possible_loss(cluster: Cluster, standby: StandbyStatus) -> None:
+    print_note(describe_delay_before_failover(standby, datetime.now(UTC)))
+    if standby.lost_on_primary and cluster.status.restore is not None:
+        _print_warnings(cluster.status.restore)  # they have the time until which each kept copy is complete
 
 
 def _drop_open_now(request: Promotion) -> Promotion:

@@ -24,7 +24,7 @@ from sluice.cli.printing import (
 from sluice.cli.standby import objects
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
-from sluice.plan.browse.standby_view import StandbySummary, summarise_standby
+from sluice.plan.browse.standby_view import StandbySummary, describe_kept_copies, summarise_standby
 from sluice.plan.handover.stranded_replays import build_stranded_replays
 from sluice.plan.standby.handover import HandoverStage
 from sluice.plan.text import format_count, join_some, name_items
@@ -128,7 +128,7 @@ def _show_standby(
     is_promoting = standby.promotion is not None or objects.find_requested_promotion(cluster) is not None
     is_opening = objects.is_opening(cluster)
     switchover = _describe_readiness(standby.switchover_blockers, _describe_unblocked_switchover(standby), stale)
-    failover = _describe_readiness(standby.failover_blockers, "possible", stale)
+    failover = _describe_readiness(standby.failover_blockers, _describe_unblocked_failover(standby), stale)
     fields = [
         ("Standby", f"{cluster.namespace}/{cluster.name}, id {standby.id}"),
         ("Out of date", stale),
@@ -192,6 +192,15 @@ def _describe_unblocked_switchover(standby: StandbyStatus) -> str:
     if why := standby.stop_clients_because:
         return f"possible with standby switchover --clients-stopped. Sluice can't close the primary, because {why}"
     return "possible"
+
+
+def _describe_unblocked_failover(standby: StandbyStatus) -> str:
+    limits = []
+    if standby.lost_on_primary:
+        limits.append(describe_kept_copies(standby.lost_on_primary))
+    if standby.filling:  # a topic that is really being filled is a blocker, so these wait for a refill
+        limits.append(f"the incomplete {name_items('topic', standby.filling)}")
+    return f"possible, but with {', and with '.join(limits)}. See the warnings" if limits else "possible"
 
 
 def _show_promoted(cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus) -> _StandbySection:

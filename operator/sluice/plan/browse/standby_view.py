@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -10,6 +11,7 @@ from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import PreviousPrimaryState, StandbyState, StandbyStatus
 from sluice.plan.browse.object_views import JsonView
 from sluice.plan.standby.status import measure_delay_seconds
+from sluice.plan.text import name_items
 from sluice.plan.times import format_duration, format_time
 
 STALE_AFTER: Final = timedelta(minutes=3)
@@ -23,6 +25,8 @@ class StandbySummary(JsonView):
     Attributes:
         delay_seconds: as the operator measured it. If the status is ``stale``, the current age of ``complete_until``.
         measured_at: when the operator measured the delay.
+        lost_on_primary: the topics whose copies it keeps, because the primary has lost records of them.
+        warnings: those before the promotion, which include the time until which each such copy is complete.
     """
 
     state: StandbyState
@@ -31,6 +35,8 @@ class StandbySummary(JsonView):
     measured_at: datetime | None = None
     stale: bool = False
     previous_primary: PreviousPrimaryState | None = None
+    lost_on_primary: Sequence[str] = ()
+    warnings: Sequence[str] = ()
 
     def describe_delay(self) -> str:
         """The delay for the terminal."""
@@ -44,7 +50,8 @@ class StandbySummary(JsonView):
     def describe(self) -> str:
         """State and delay in one line."""
         if self.state is not StandbyState.PROMOTED:
-            return f"{self.state}, delay {self.describe_delay()}"
+            kept = f", with {describe_kept_copies(self.lost_on_primary)}" if self.lost_on_primary else ""
+            return f"{self.state}, delay {self.describe_delay()}{kept}"
         is_closed = self.previous_primary is PreviousPrimaryState.CLOSED
         return f"{self.state}, and the previous primary {'is closed' if is_closed else 'may still accept writes'}"
 
@@ -57,13 +64,19 @@ def summarise_standby(restore: RestoreStatus | None, now: datetime) -> StandbySu
     if standby.state is StandbyState.PROMOTED:
         previous = standby.previous_primary.state if standby.previous_primary else PreviousPrimaryState.MAY_BE_OPEN
         return StandbySummary(standby.state, previous_primary=previous)
+    summary = StandbySummary(standby.state, lost_on_primary=standby.lost_on_primary or (), warnings=restore.warnings)
     if standby.complete_until is None or standby.delay_seconds is None:
-        return StandbySummary(standby.state)
+        return summary
     complete_until = datetime.fromisoformat(standby.complete_until)
     measured_at = complete_until + timedelta(seconds=standby.delay_seconds)
     is_stale = now - measured_at > STALE_AFTER
     delay = int((now - complete_until).total_seconds()) if is_stale else standby.delay_seconds
-    return StandbySummary(standby.state, delay, complete_until, measured_at, is_stale)
+    return replace(summary, delay_seconds=delay, complete_until=complete_until, measured_at=measured_at, stale=is_stale)
+
+
+def describe_kept_copies(topics: Sequence[str]) -> str:
+    """The noun phrase for the topics in ``lostOnPrimary``."""
+    return f"an outdated copy of {name_items('topic', topics)}, of which the primary has lost records"
 
 
 def describe_delay_before_failover(standby: StandbyStatus, now: datetime) -> str:

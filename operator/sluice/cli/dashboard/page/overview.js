@@ -5,7 +5,8 @@ import { remarks } from "./listings.js";
 import { liveReplays, replayAddress, replayTable } from "./replays.js";
 import { address, live } from "./state.js";
 import { adviceLink, objectAddress } from "./trouble.js";
-import { ago, card, count, duration, empty, facts, loaded, note, pill, readiness, sentence, table } from "./widgets.js";
+import { ago, card, count, duration, empty, facts, loaded, note, notes, pill, readiness, sentence,
+  table } from "./widgets.js";
 
 const MOST_TROUBLED = 20;
 const DRAINS = { Moving: ["plain", "Draining"], Waiting: ["warn", "Draining"], Drained: ["plain", "Drained"] };
@@ -53,11 +54,12 @@ function troubles(objects) {
 const nodeState = ({ ready, drain }) =>
   (ready && DRAINS[drain] ? pill(...DRAINS[drain]) : readiness(ready, ready ? "Ready" : "Not ready"));
 
-const standbyFacts = ({ state, delaySeconds, stale, measuredAt, previousPrimary }) => [
+const standbyFacts = ({ state, delaySeconds, stale, measuredAt, previousPrimary, warnings }) => [
   facts({ Standby: state, Delay: previousPrimary ? null
     : delaySeconds == null ? "unknown" : (stale ? "up to " : "") + duration(delaySeconds) }),
   stale && note("warn", `The operator last measured the standby's delay ${ago(measuredAt)}.`),
   previousPrimary === "MayBeOpen" && note("warn", "The previous primary may still accept writes."),
+  notes(warnings, "warn"),
 ];
 
 const listenerAddress = ({ bootstrapServers, tls, authentication }) => h(".row", h("code", bootstrapServers),
