@@ -14,6 +14,7 @@ from sluice.archive.repository import ArchiveRepository
 from sluice.archive.tails import find_unaffected_point
 from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.disks import check_room
+from sluice.engine.restore.earlier_records import find_earlier_records
 from sluice.engine.restore.incomplete_archives import CheckedPoint, include_intact_tail, open_complete_part
 from sluice.engine.restore.restore_point_coverage import find_entry_for_holes, read_coverage
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
@@ -214,6 +215,8 @@ async def _draft_plan(current: RestorePass, spec: RestoreFrom, source: _RestoreS
         held_topics,
     )
     warnings = [*_warn_of_losses(repository, source.checked), *plan.warnings]
+    if not spec.follow:  # a standby can't start at an earlier time
+        warnings += await find_earlier_records(repository.catalog, source.chosen, plan.topics)
     warnings += await _suggest_earlier_point(repository, spec, source.chosen)
     warnings += _warn_of_archive(current, source.archive, repository.catalog.head, coverage)
 
