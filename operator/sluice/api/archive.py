@@ -292,7 +292,7 @@ class ArchiveSpec(Model):
     standbys: list[StandbyId] | None = Field(
         default=None,
         max_length=100,
-        description="Ids of the standbys for which this cluster may be closed, from their `status.restore.standby.id`. Each also has to prove that it has the root key. An empty list allows none. If the field is unset, any standby can close this cluster, and so can anyone who has the archive writer's keys.",
+        description="Ids of the standbys for which this cluster may be closed, from their `status.restore.standby.id`. Each also has to prove that it has the root key. An empty list allows none. If the field is unset, any standby can close this cluster, and so can anyone who has the archive writer's keys. Removing an id also drops a lost standby from `status.handover.standbys`.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     template: WorkerPodTemplate | None = Field(
@@ -420,14 +420,15 @@ class TransitKeyVersion(Model):
 
 
 class HandoverStatus(Model):
-    """The standbys that follow this cluster, and this cluster's part in a promotion."""
+    """The standbys that are listed for this cluster, and this cluster's part in a promotion."""
 
     stage: str = Field(
-        description="`Open`: no promotion is in progress. `Requested`: a switchover is waiting to start. `Closing`: the cluster rejects writes, and its last records are being archived. `Closed`: the standby is copying these records. `Promoted`: a standby has replaced this cluster."
+        description="`Open`: no promotion is in progress. `Requested`: a switchover is waiting to start. `Closing`: the cluster rejects writes, and its last records are being archived. `Closed`: the cluster is waiting for the standby to copy these records and take over. `Promoted`: a standby has replaced this cluster."
     )
     message: str = Field(description="What is happening, and what you have to do.")
     standbys: list[str] = Field(
-        default_factory=list, description="The MessagingClusters that follow the archive, as `namespace/name`."
+        default_factory=list,
+        description="The MessagingClusters that the archive lists as standbys, as `namespace/name`. Sluice can't tell from here whether they are still following.",
     )
     warnings: list[str] | None = Field(
         default=None,

@@ -394,7 +394,8 @@ spec:
                 type: array
                 description: Ids of the standbys for which this cluster may be closed, from their `status.restore.standby.id`.
                   Each also has to prove that it has the root key. An empty list allows none. If the field is unset, any standby
-                  can close this cluster, and so can anyone who has the archive writer's keys.
+                  can close this cluster, and so can anyone who has the archive writer's keys. Removing an id also drops a
+                  lost standby from `status.handover.standbys`.
                 x-kubernetes-list-type: set
               template:
                 description: Settings for the pods of the archive writer, maintenance Jobs and restore workers.
@@ -1184,14 +1185,15 @@ spec:
                 properties:
                   stage:
                     description: '`Open`: no promotion is in progress. `Requested`: a switchover is waiting to start. `Closing`:
-                      the cluster rejects writes, and its last records are being archived. `Closed`: the standby is copying
-                      these records. `Promoted`: a standby has replaced this cluster.'
+                      the cluster rejects writes, and its last records are being archived. `Closed`: the cluster is waiting
+                      for the standby to copy these records and take over. `Promoted`: a standby has replaced this cluster.'
                     type: string
                   message:
                     description: What is happening, and what you have to do.
                     type: string
                   standbys:
-                    description: The MessagingClusters that follow the archive, as `namespace/name`.
+                    description: The MessagingClusters that the archive lists as standbys, as `namespace/name`. Sluice can't
+                      tell from here whether they are still following.
                     items:
                       type: string
                     type: array

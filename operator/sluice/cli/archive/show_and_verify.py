@@ -17,6 +17,7 @@ from sluice.cli.progress import ProgressBar
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.plan.browse.terminal_escaping import escape_controls
+from sluice.plan.handover.status_messages import format_listed_standbys
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration, format_time
 
@@ -96,6 +97,8 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
     lock = f"locked in {spec.lock.value} mode" if spec.lock else "not locked"
     yield "Keep", f"{spec.keep}, {lock}"
     yield "Root key", _describe_root_key(archive)
+    if status.handover is not None and (standbys := format_listed_standbys(status.handover)):
+        yield "Standbys", standbys
     yield "Verification", _describe_verification(status, now)
     yield from _list_conditions(archive)
 

@@ -25,6 +25,7 @@ from sluice.cli.standby import objects
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.plan.browse.standby_view import StandbySummary, describe_kept_copies, summarise_standby
+from sluice.plan.handover.status_messages import format_listed_standbys
 from sluice.plan.handover.stranded_replays import build_stranded_replays
 from sluice.plan.standby.handover import HandoverStage
 from sluice.plan.text import format_count, join_some, name_items
@@ -240,7 +241,7 @@ async def _show_primary(kube: Kube, cluster: Cluster, archive: Archive, handover
         ),
         ("Out of date", stale),
         ("State", handover.message),
-        ("Standbys", None if is_replaced else ", ".join(handover.standbys)),
+        ("Standbys", format_listed_standbys(handover)),
         *_label_lines("Warnings", (warning for warning in handover.warnings or () if warning != handover.message)),
     ]
     advice = "To copy these records to the new primary, apply the following, which --replays prints on its own:"

@@ -42,11 +42,12 @@ from sluice.engine.runtime.conditions import is_ready, write_paused
 from sluice.engine.runtime.deletion import finalize_resources
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.first_steps import DueObjects
-from sluice.engine.runtime.loop import explain_error
+from sluice.engine.runtime.loop import explain_error, log_failure
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.engine.runtime.steps import AnyStep, DepartureReason, list_unknown_conditions, notify_leaving, run_steps
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kube.errors import KubeError
+from sluice.plan.standby.handover import HandoverStage
 
 logger = logging.getLogger(__name__)
 
@@ -55,7 +56,7 @@ _UNFIT: Final = (Reason.FOREIGN_BUCKET, Reason.ARCHIVE_DAMAGED, Reason.NEWER_FOR
 """If the archive can't be opened for these reasons, a writer would take the names of objects that must be put back."""
 
 
-def _continue_without(step: Callable[[ArchiveScan], Awaitable[None]]) -> AnyStep[ArchiveScan]:
+def _continue_without(step: Callable[[ArchiveScan], Awaitable[None]]) -> Callable[[ArchiveScan], Awaitable[None]]:
     """Wrap a step that manages Jobs and Secrets, so that its failure doesn't stop expiry and object locks."""
 
     async def run(scan: ArchiveScan) -> None:
@@ -73,6 +74,25 @@ def _continue_without(step: Callable[[ArchiveScan], Awaitable[None]]) -> AnyStep
     return run
 
 
+def _retry_soon_for_standby(archive: Archive, result: Outcome | Exception) -> Outcome | Exception:
+    """Shorten the pause after a primary's failure, which can grow to minutes, and would delay reopening or closing it.
+
+    The first failures of a ready Archive are retried soon anyway, and aren't reported.
+    """
+    shown = archive.status.handover
+    if isinstance(result, Outcome) or shown is None or shown.stage == HandoverStage.PROMOTED:
+        return result
+    if isinstance(result, (UserError, WaitingError)):
+        result.retry_after = min(result.retry_after or bucket.AGAIN_SECONDS, bucket.AGAIN_SECONDS)
+        return result
+    if isinstance(result, KafkaRefusedError):
+        return UserError(result.reason, result.message, bucket.AGAIN_SECONDS)
+    if is_ready(archive):
+        return result
+    log_failure(logger, str(archive.key), result)
+    return WaitingError(*explain_error(result), bucket.AGAIN_SECONDS)
+
+
 class ArchiveReconciler:
     """Reconciles Archives, each by itself, every ten seconds. Deleting one deletes nothing in its bucket."""
 
@@ -87,13 +107,16 @@ class ArchiveReconciler:
         self._connect_offsets = ConnectOffsetsSearch(context.index)
         self._steps: Sequence[AnyStep[ArchiveScan]] = (
             vault_root_key.measure_rotation,
-            bucket.check_spec,
-            bucket.open_archive,
-            follow_amendments,
-            self._status.note_last_commit,
-            _continue_without(verify_archive),
-            follow_repairs,
-            self._older_points,
+            self._handover.guard(
+                bucket.check_spec,
+                bucket.open_archive,
+                follow_amendments,
+                self._status.note_last_commit,
+                _continue_without(verify_archive),
+                follow_repairs,
+                self._older_points,
+            ),
+            # Add no step from here to `follow_outcome` unless the agreement with the standbys depends on it.
             bucket.connect_archived_cluster,
             bucket.create_archive,
             bucket.refuse_second_archive,
@@ -154,7 +177,11 @@ class ArchiveReconciler:
             measure_restore_point(self._context, archive, archive.status.restore_point)
             await write_paused(self._context, archive)
         for archive in due.live:
-            results[archive.key] = await self._run_steps(ArchiveScan(self._context, [archive]))
+            try:
+                result = await self._run_steps(ArchiveScan(self._context, [archive]))
+            except (KubeError, TimeoutError) as error:
+                result = error
+            results[archive.key] = _retry_soon_for_standby(archive, result)
         return results
 
     async def _revoke(self, archives: list[Archive]) -> dict[Key, Exception]:

@@ -266,8 +266,24 @@ class OpenArchives:
             )
         return BucketAddress(storage.url, storage.endpoint, storage.region, ca=ca, ambient_identity=True)
 
+    async def open_without_catalog(self, archive: Archive) -> ArchiveRepository:
+        """Return the archive in the bucket without reading its commits and amendments, for the standbys' agreements."""
+        access = await self.read_access(archive)
+        store = await self._find_archive(archive, access)
+        return await ArchiveRepository.open(store, self.make_root_key(access), self.read_clock_ms, refresh=False)
+
     async def _open_again(self, archive: Archive, access: ArchiveAccess, damaged: Iterable[str]) -> ArchiveRepository:
         """Open the archive in the bucket, and check that it is the one that the Archive's status describes."""
+        store = await self._find_archive(archive, access)
+        repository = await ArchiveRepository.open(
+            store, self.make_root_key(access), self.read_clock_ms, damaged=damaged
+        )
+        if archive.status.last_commit is not None:
+            await _require_commit(repository, archive.status.last_commit, store.url)
+        return repository
+
+    async def _find_archive(self, archive: Archive, access: ArchiveAccess) -> ObjectStore:
+        """Return the Archive's store if it contains an archive, and that has the id in the status."""
         store = self.get_store(archive, access)
         known_id = archive.status.archive_id
         identity = await read_identity(store)
@@ -281,13 +297,7 @@ class OpenArchives:
             raise NoArchiveError(
                 f"{store.url} doesn't contain an archive. If it should, correct the Archive's spec.storage"
             )
-
-        repository = await ArchiveRepository.open(
-            store, self.make_root_key(access), self.read_clock_ms, damaged=damaged
-        )
-        if archive.status.last_commit is not None:
-            await _require_commit(repository, archive.status.last_commit, store.url)
-        return repository
+        return store
 
     async def _read_secret(self, archive: Archive, name: str, error: type[errors.ArchiveError]) -> dict[str, bytes]:
         found = await self._context.kube.get("v1", "Secret", archive.namespace, name)

@@ -10,8 +10,9 @@ from sluice.api.erasure import Copy, CopyPlace
 from sluice.plan.standby.handover import Handover, HandoverStage
 
 _FOLLOWS: Final = (
-    "it removes the key automatically, by compacting the topic or by copying it again, unless the archive can't replace"
-    " its copy. Sluice doesn't verify that here, so check the standby with kubectl sluice standby show"
+    "if it is still following the archive, it removes the key automatically, by compacting the topic or by copying it"
+    " again, unless the archive can't replace its copy. Sluice doesn't verify that here, so check the standby with"
+    " kubectl sluice standby show"
 )
 _KEEPS_COPY: Final = (
     "a copy of the topic remains there, because the topic has left the archive without a confirmation from this"
@@ -43,14 +44,14 @@ def describe_replacement(new_primary: str) -> str:
 
 
 def list_standby_copies(handover: Handover, topic: str, *, is_hidden: bool = True) -> list[Copy]:
-    """The standbys that follow an archive and may still have the erased key, except one that was promoted.
+    """The standbys that an archive lists and that may still have the erased key, except one that was promoted.
 
     ``is_hidden`` is whether the archive hides the key. If it doesn't, a standby is listed only if it may have records
     that the archive doesn't: it has kept a copy that no longer follows, or another standby was promoted.
     """
     promoted = handover.request.kafka_id if handover.request and name_new_primary(handover) else None
     copies = []
-    for kafka_id, name in sorted(handover.standbys.items()):
+    for kafka_id, name in sorted({**handover.dropped_standbys, **handover.standbys}.items()):
         is_kept = topic in handover.kept_topics.get(kafka_id, {}).values()
         if kafka_id != promoted and (is_hidden or is_kept or promoted is not None):
             why = _OF_PREVIOUS_PRIMARY if promoted is not None else _KEEPS_COPY if is_kept else _FOLLOWS

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from sluice.api.archive import HandoverStatus
 from sluice.api.base import ConditionType
 from sluice.api.objects import Cluster, find_condition
 from sluice.api.reasons import Reason
 from sluice.plan.handover.acceptance import SWITCHING
 from sluice.plan.problem import Problem
-from sluice.plan.standby.handover import HandoverStage
+from sluice.plan.standby.handover import Handover, HandoverStage
 
 
 @dataclass(frozen=True)
@@ -32,6 +33,20 @@ def describe_closure(stage: str | None, message: str) -> ClusterClosure:
     if stage in SWITCHING:
         return ClusterClosure(Problem(Reason.SWITCHING_OVER, message, waiting=True))
     return ClusterClosure()
+
+
+def is_behind_status(handover: Handover, shown: HandoverStatus | None) -> bool:
+    """Whether the agreement of a closed primary is older than the one in its status.
+
+    The bucket has then lost its newest objects, or is an old copy, and may be missing the standby's takeover too.
+    """
+    if shown is None or shown.stage not in (*SWITCHING, HandoverStage.PROMOTED) or handover.promoted:
+        return False
+    if shown.stage == HandoverStage.PROMOTED:
+        return True
+    if handover.request is not None and handover.request.id == shown.id:
+        return handover.stage not in (shown.stage, HandoverStage.CLOSED)
+    return handover.find_cancellation(shown.id or "") is None
 
 
 def was_demoted(cluster: Cluster) -> bool:

@@ -51,6 +51,13 @@ def _build_loss_fields(handover: Handover, loss: LossReport, compacted: Sequence
     }
 
 
+def format_listed_standbys(status: HandoverStatus) -> str:
+    """The standbys of a primary as the commands print them. Empty for a previous primary."""
+    if status.stage == HandoverStage.PROMOTED or not status.standbys:
+        return ""
+    return f"{', '.join(status.standbys)} (listed in the archive, state unknown)"
+
+
 def build_refused_promotion_status(handover: Handover, why: str) -> HandoverStatus:
     """Describe a primary that remains open, although the agreement contains a promotion."""
     request = handover.request
@@ -73,7 +80,8 @@ def build_refused_promotion_status(handover: Handover, why: str) -> HandoverStat
 
 def _describe_stage(handover: Handover, detail: str) -> list[str]:
     if (request := handover.request) is None:
-        return [f"this cluster is the primary of {format_count(len(handover.standbys), 'standby')}", detail]
+        listed = format_count(len(handover.standbys), "standby")
+        return [f"this cluster is the primary, and its archive lists {listed}", detail]
     if handover.stage is HandoverStage.PROMOTED:
         replaced = f"{request.cluster} has replaced this cluster as the primary, in a {request.mode.lower()}"
         sentences = [replaced, detail]
@@ -83,7 +91,7 @@ def _describe_stage(handover: Handover, detail: str) -> list[str]:
     state = {
         HandoverStage.REQUESTED: f"the switchover to {request.cluster} can't start yet",
         HandoverStage.CLOSING: f"this cluster is closing for the switchover to {request.cluster}",
-        HandoverStage.CLOSED: f"this cluster is closed, and {request.cluster} is copying its last records",
+        HandoverStage.CLOSED: f"this cluster is closed, and is waiting for {request.cluster} to take over",
     }[handover.stage]
     deadline = f"the switchover's deadline is {format_ms(request.deadline_ms)}" if request.deadline_ms else ""
     cancel = f"to cancel the switchover, annotate the Archive with {CANCEL_SWITCHOVER}={request.id}"
@@ -100,8 +108,8 @@ def _describe_loss(loss: LossReport, handover: Handover) -> list[str]:
     if not loss.is_compared:
         sentences.append(
             "Sluice couldn't check whether this cluster has lost records and reused their offsets, because the"
-            " standby's last archive commit has expired or Sluice may not read the topics. Records at such offsets"
-            " aren't counted as stranded"
+            " standby's last archive commit has expired, the archive is damaged, or Sluice may not read the topics."
+            " Records at such offsets aren't counted as stranded"
         )
     return sentences or ["the new primary has all of this cluster's records"]
 

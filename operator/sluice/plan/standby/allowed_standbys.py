@@ -10,12 +10,15 @@ from __future__ import annotations
 import hmac
 import json
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
-from typing import NamedTuple
+from dataclasses import dataclass, replace
+from typing import Final, NamedTuple
 
 from sluice.plan.standby.handover import Handover, HandoverStage, PrimaryReport, PromotionRequest
 from sluice.plan.standby.record import hash_standby_start
 from sluice.plan.text import name_items
+
+_RETURN_MS: Final = 600_000
+"""The time in which a running standby adds itself to the agreement again, even if it has to retry after an error."""
 
 
 @dataclass(frozen=True)
@@ -31,7 +34,7 @@ class AgreementName:
 
 
 class FollowingStandby(NamedTuple):
-    """A standby in the agreement. Release 0.4.0 gives no proof."""
+    """A standby in the agreement, which may no longer exist. Release 0.4.0 gives no proof."""
 
     id: str
     cluster: str
@@ -84,10 +87,64 @@ def explain_unallowed_request(
 
 def list_following_standbys(handover: Handover, name: AgreementName) -> list[FollowingStandby]:
     """The standbys that the agreement lists, ordered by id."""
+    return sorted(_describe_standby(handover, name, kafka_id) for kafka_id in handover.standbys)
+
+
+def _describe_standby(handover: Handover, name: AgreementName, kafka_id: str) -> FollowingStandby:
     ids = handover.standby_ids
-    return sorted(
-        FollowingStandby(ids.get(kafka_id) or name.derive_standby_id(kafka_id), cluster, kafka_id in ids)
-        for kafka_id, cluster in handover.standbys.items()
+    standby_id = ids.get(kafka_id) or name.derive_standby_id(kafka_id)
+    return FollowingStandby(standby_id, handover.standbys[kafka_id], kafka_id in ids)
+
+
+def drop_standbys(
+    handover: Handover, name: AgreementName, allowed: Collection[str] | None, now_ms: int
+) -> tuple[Handover, list[FollowingStandby]]:
+    """Return the agreement without the standbys that ``spec.standbys`` has stopped allowing, and these standbys.
+
+    A standby that still runs adds itself again, and must then remain, as a rehearsal's does. So only a change of the
+    list drops a standby: the primary's report has the previous list, and gets the new one in the same write.
+    """
+    if handover.dropped_ms and abs(now_ms - handover.dropped_ms) >= _RETURN_MS:
+        handover = replace(handover, dropped_standbys={}, dropped_ms=0)
+    report = handover.primary
+    # A standby of release 0.4.0 removes the list and `keeps_deadlines` with each write, which is no change of the spec.
+    if allowed is None or report is None or not report.keeps_deadlines:
+        return handover, []
+    before = report.allowed_standbys
+    remaining = replace(handover, primary=replace(report, allowed_standbys=tuple(sorted(allowed))))
+    dropped = []
+    for kafka_id, cluster in handover.standbys.items():
+        standby = _describe_standby(handover, name, kafka_id)
+        if standby.id not in allowed and (before is None or standby.id in before):
+            recent = {**remaining.dropped_standbys, kafka_id: cluster}
+            remaining = replace(remaining.without_standby(kafka_id), dropped_standbys=recent, dropped_ms=now_ms)
+            dropped.append(standby)
+    return (remaining if dropped else handover), dropped
+
+
+def describe_dropped_standby(standby: FollowingStandby) -> str:
+    """The message of the Event about a standby that `drop_standbys` has dropped."""
+    return (
+        f"standby {standby.cluster} with id {standby.id} was removed from the archive's list of standbys, because"
+        " spec.standbys no longer allows it. If it is still running, it adds itself again. Otherwise, Erasures stop"
+        " reporting its copy in ten minutes, so delete its volumes if they still exist"
+    )
+
+
+def describe_unknown_state(allowed: Collection[str] | None, listed: Collection[FollowingStandby]) -> str:
+    """The primary's note that it knows only the entries of its standbys, and how to remove that of a lost one."""
+    if not listed:
+        return ""
+    names = name_items("standby", [f"{each.cluster} with id {each.id}" for each in listed])
+    if allowed is None:
+        remedy = "set spec.standbys to a list without its id"
+    elif all(each.id in allowed for each in listed):
+        remedy = "remove its id from spec.standbys"
+    else:
+        remedy = "remove its id from spec.standbys. If the id isn't there, add it, and remove it a minute later"
+    return (
+        f"the state of {names} is unknown here, so check it with kubectl sluice standby show in the standby's region."
+        f" To drop a standby that is permanently lost, {remedy}"
     )
 
 

@@ -162,6 +162,8 @@ class Handover:
             until it has deleted it, so that it never deletes another's ACL and never leaves its own behind.
         taken_over_by: the Kafka cluster that starts the next archive generation without a promotion. It closes nothing.
         open_because: in `PROMOTED`, the reason why the previous primary's operator no longer keeps it closed.
+        dropped_standbys: as ``standbys``, those that the primary has just dropped, most recently at ``dropped_ms``.
+            Erasures still report them, because a running standby needs a moment to add itself again.
     """
 
     number: int = 0
@@ -184,6 +186,8 @@ class Handover:
     standby_ids: Mapping[str, str] = field(default_factory=dict)
     taken_over_by: str = ""
     open_because: str = ""
+    dropped_standbys: Mapping[str, str] = field(default_factory=dict)
+    dropped_ms: int = 0
 
     @property
     def promoted(self) -> str:

@@ -27,6 +27,7 @@ from sluice.plan.hold.deny_acls import EVERYBODY
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.standby.allowed_standbys import (
     AgreementName,
+    describe_unknown_state,
     describe_unlisted_standbys,
     list_following_standbys,
     warn_of_standby_choice,
@@ -107,7 +108,8 @@ class PrimaryAgreement:
         allowed = self.scan.archive.spec.standbys
         warnings = warn_of_standby_choice(allowed, following)
         if handover.stage is HandoverStage.OPEN:
-            detail = join_sentences(filter(None, [detail, describe_unlisted_standbys(allowed, following)]))
+            notes = describe_unlisted_standbys(allowed, following), describe_unknown_state(allowed, following)
+            detail = join_sentences(filter(None, [detail, *notes]))
         status = build_handover_status(handover, detail, compacted)
         await self.show_status(status.model_copy(update={"warnings": warnings or None}))
 

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from sluice.api.reasons import Reason
 from sluice.engine.archive.handover.agreement import PrimaryAgreement
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.handover.acceptance import SWITCHING, explain_stale_request
 from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.handover.status_messages import build_refused_promotion_status
 from sluice.plan.standby.allowed_standbys import (
+    describe_dropped_standby,
+    drop_standbys,
     explain_unallowed_request,
     list_following_standbys,
     warn_of_missing_proofs,
@@ -51,6 +54,17 @@ async def _has_begun_closing(agreement: PrimaryAgreement) -> bool:
         return DENY_WRITE in await agreement.scan.admin.describe_acls(name=DENY_WRITE.name)
     except KafkaRefusedError:  # Sluice doesn't close a cluster with ACLs if it can't read them
         return False
+
+
+async def drop_removed_standbys(agreement: PrimaryAgreement) -> None:
+    """Remove from the agreement the standbys that the user has removed from ``spec.standbys``."""
+    scan = agreement.scan
+    now_ms = scan.context.archives.read_clock_ms()
+    remaining, dropped = drop_standbys(agreement.handover, agreement.name, scan.archive.spec.standbys, now_ms)
+    await agreement.write(remaining)
+    for standby in dropped:
+        message = describe_dropped_standby(standby)
+        scan.context.events.publish(scan.archive, "Warning", Reason.STANDBY, message, action="Handover")
 
 
 def add_standby_choice(agreement: PrimaryAgreement, report: PrimaryReport) -> PrimaryReport:

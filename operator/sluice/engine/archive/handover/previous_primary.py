@@ -13,7 +13,7 @@ from typing import Final
 from sluice.api.objects import Archive
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY
-from sluice.archive.errors import ArchiveError, NameTakenError
+from sluice.archive.errors import ArchiveError, ArchiveKeyError, DamagedArchiveError, NameTakenError, NewerFormatError
 from sluice.engine.archive.handover.agreement import PrimaryAgreement
 from sluice.engine.archive.handover.observation import Topics, read_logs, select_client_topics
 from sluice.engine.archive.handover.report import explain_unclosable
@@ -82,7 +82,10 @@ async def keep_closed(agreement: PrimaryAgreement, updates: LossUpdates) -> None
         if unstable and is_closable:
             await agreement.show(describe_unstable(unstable))
             return
-        replaced, is_compared = await _find_replaced(agreement, topics)
+        try:
+            replaced, is_compared = await _find_replaced(agreement, topics)
+        except (DamagedArchiveError, ArchiveKeyError, NewerFormatError):  # the user needs the count to copy records
+            replaced, is_compared = {}, agreement.handover.final is not None
         loss = LossReport(is_closable, find_stranded(logs, copied, replaced, ()), is_compared)
         await _record_loss(agreement, loss, closure_message)
     else:
@@ -104,7 +107,8 @@ async def keep_closed(agreement: PrimaryAgreement, updates: LossUpdates) -> None
 def _describe_closure(agreement: PrimaryAgreement, why_open: str | None) -> str:
     scan = agreement.scan
     state = f"Sluice can't close this cluster, because {why_open}, so stop its clients" if why_open else "it is closed"
-    if is_takeover_spent(scan.archive, scan.repository.catalog.amendments.timelines, agreement.timeline):
+    timelines = scan.repository.catalog.amendments.timelines  # empty if the amendments are damaged
+    if timelines and is_takeover_spent(scan.archive, timelines, agreement.timeline):
         return f"{state}. {_SPENT_TAKEOVER}"
     return state
 
@@ -128,8 +132,8 @@ async def release_previous_primary(context: Context, archive: Archive) -> None:
         return
     try:
         async with asyncio.timeout(_RELEASE_SECONDS):
-            repository = await context.archives.open(archive)
-            for timeline in reversed(repository.catalog.amendments.timelines):
+            repository = await context.archives.open_without_catalog(archive)
+            for timeline in reversed((await repository.catalog.refresh_amendments()).timelines):
                 handover = await repository.handovers.read(timeline.number)
                 if handover.promoted and handover.request is not None and handover.request.id == shown.id:
                     released = handover.release("its Archive was deleted, so Sluice no longer keeps it closed")

@@ -3,29 +3,33 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
 
 from sluice.api.objects import Archive, Key, cluster_key
 from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
-from sluice.archive.errors import ArchiveError, NameTakenError
+from sluice.archive.errors import ArchiveError, BucketUnreachableError, KeyManagerUnreachableError, NameTakenError
 from sluice.engine.archive.bucket import AGAIN_SECONDS, NO_TOPICS, choose_scan_timeline
 from sluice.engine.archive.handover.agreement import PrimaryAgreement
-from sluice.engine.archive.handover.allowed_standbys import explain_unallowed, refuse_promotion
+from sluice.engine.archive.handover.allowed_standbys import drop_removed_standbys, explain_unallowed, refuse_promotion
 from sluice.engine.archive.handover.previous_primary import LossUpdates, keep_closed
 from sluice.engine.archive.handover.switchover import ClosingWatch, close_primary, reopen_primary, report_or_accept
 from sluice.engine.archive.handover.transactions import read_open_transactions
+from sluice.engine.archive.handover.without_catalog import find_own_generation, open_own_agreement
 from sluice.engine.archive.maintenance import end_maintenance
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.archive.writer import stop_writer
 from sluice.engine.runtime.archives import explain_archive_error
-from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
+from sluice.engine.runtime.errors import ChangedError, ClusterNotReadyError, NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context, Outcome
-from sluice.engine.runtime.steps import Reports
+from sluice.engine.runtime.steps import AnyStep, Reports
 from sluice.kafka.errors import KafkaError
+from sluice.kube.errors import KubeError
 from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.archive.generations import is_opened_clone, was_restored_after
+from sluice.plan.archive.generations import was_restored_after
 from sluice.plan.handover.acceptance import SWITCHING
+from sluice.plan.handover.closure import is_behind_status
 from sluice.plan.standby.deadline import explain_missed_deadline
 from sluice.plan.standby.handover import Handover, HandoverStage
 from sluice.plan.standby.status import TAKEN_BACK
@@ -51,6 +55,47 @@ class HandoverSteps:
         self._losses.pop(key, None)
         self._transactions.pop(key, None)
 
+    def guard(self, *steps: Callable[[ArchiveScan], Awaitable[None]]) -> AnyStep[ArchiveScan]:
+        """Join steps before `follow_outcome`, so that their failure keeps the primary neither closed nor open.
+
+        Their error is raised after the agreement has been followed, unless a standby has replaced the cluster.
+        """
+
+        async def run(scan: ArchiveScan) -> Reports | None:
+            try:
+                for step in steps:
+                    await step(scan)
+            except (ChangedError, NotLeaderError):
+                raise
+            except Exception as error:
+                # A second attempt would delay the report of an outage, which matters more if there is no standby.
+                is_outage = isinstance(error, (BucketUnreachableError, KeyManagerUnreachableError))
+                if is_outage and scan.archive.status.handover is None:
+                    raise
+                if ended := await self._follow_after_failure(scan):
+                    return ended
+                raise
+            return None
+
+        return run
+
+    async def _follow_after_failure(self, scan: ArchiveScan) -> Reports | None:
+        """The part of `follow_outcome` that needs only the agreement: reopen the primary, or close it for good."""
+        try:
+            agreement = await open_own_agreement(scan)
+            if agreement is None:
+                return None
+            if agreement.handover.stage is not HandoverStage.PROMOTED:
+                # A cluster that takes the archive over cancels any switchover in the agreement itself.
+                await _follow_cancellation(agreement, is_superseded=False)
+            elif not agreement.handover.open_because and not _was_filled_again(agreement):
+                return await self._follow_promotion(agreement)
+        except (ArchiveError, KafkaError, KubeError, UserError, WaitingError) as error:
+            # The condition shows the first error, which often has the same cause, and the next pass tries again.
+            level = logging.DEBUG if scan.archive.status.handover is None else logging.WARNING
+            logger.log(level, "%s: can't follow the agreement with its standbys now: %s", scan.archive.key, error)
+        return None
+
     async def follow_outcome(self, scan: ArchiveScan) -> Reports | None:
         """Step: act on a promotion or a cancelled switchover, as the agreement in the bucket shows it.
 
@@ -59,7 +104,7 @@ class HandoverSteps:
         continue. Sets ``scan.handover`` if this cluster is the primary of a standby. The step runs before those of the
         archive writer, because they may fail.
         """
-        own_generation = _find_own_generation(scan)
+        own_generation = find_own_generation(scan)
         if own_generation is None:
             await _hide_handover(scan)
             return None
@@ -76,7 +121,9 @@ class HandoverSteps:
                     return await self._follow_promotion(agreement)
             else:
                 await _follow_cancellation(agreement, is_superseded=is_superseded)
-                await _withdraw_unread_report(agreement, is_superseded=is_superseded)
+                if not is_superseded:
+                    await drop_removed_standbys(agreement)
+                    await _withdraw_unread_report(agreement)
         except NameTakenError:  # a standby has changed the agreement first, so it has to be read again
             return {scan.archive.key: _SOON}
 
@@ -149,36 +196,23 @@ class HandoverSteps:
         """Stop archiving a cluster that a standby has replaced, and keep it closed. Returns when to check it again."""
         scan = agreement.scan
         key = agreement.scan.archive.key
-        if task := scan.archive.status.rewriting:
-            await end_maintenance(scan.context, scan.archive, task)
-            await scan.store({"rewriting": None})
-        if scan.archive.status.topics is not None:
-            await scan.store(NO_TOPICS)
-        try:
+        try:  # first, so that no other failure leaves two clusters open
             await keep_closed(agreement, self._losses.setdefault(key, LossUpdates(scan.context.clock())))
         except KafkaError as error:
             shown = scan.archive.status.handover
             if shown is not None and shown.stranded_offsets is not None:  # the status keeps the last count
                 raise
             await agreement.show(f"it may still be open: {error.message}", replace(agreement.handover, loss=None))
+        if task := scan.archive.status.rewriting:
+            await end_maintenance(scan.context, scan.archive, task)
+            await scan.store({"rewriting": None})
+        if scan.archive.status.topics is not None:
+            await scan.store(NO_TOPICS)
         await stop_writer(scan)
         if agreement.handover.loss is not None:
             self._watches.pop(key, None)
         # After a switchover, check again quickly until the stranded offsets have been counted.
         return _SOON if key in self._watches else Outcome(AGAIN_SECONDS)
-
-
-def _find_own_generation(scan: ArchiveScan) -> NewTimeline | None:
-    """The newest archive generation that this Kafka cluster has started. None if there is none, or for a clone."""
-    archive = scan.archive
-    generations = scan.repository.catalog.amendments.timelines
-    generation = next((each for each in reversed(generations) if each.kafka_id == scan.kafka_id), None)
-    if generation is None:
-        return None
-    # A clone has the Kafka id of the real primary, and must not respond in its name.
-    if archive.status.handover is None and is_opened_clone(archive, generation, scan.cluster.status.restore):
-        return None
-    return generation
 
 
 async def _release_if_reused(agreement: PrimaryAgreement) -> bool:
@@ -194,20 +228,25 @@ async def _release_if_reused(agreement: PrimaryAgreement) -> bool:
         await agreement.write(handover.release(TAKEN_BACK))
         await reopen_primary(agreement, "it is taking the archive back")
         return True
-    last_commit_of_standby = max(handover.point_commit, handover.copied_commit)
-    if was_restored_after(scan.archive, last_commit_of_standby, scan.cluster.status.restore):
+    if _was_filled_again(agreement):
         await agreement.write(handover.release("it has been emptied and restored since"))
         return True
     return False
+
+
+def _was_filled_again(agreement: PrimaryAgreement) -> bool:
+    scan = agreement.scan
+    last_commit_of_standby = max(agreement.handover.point_commit, agreement.handover.copied_commit)
+    return was_restored_after(scan.archive, last_commit_of_standby, scan.cluster.status.restore)
 
 
 def _has_standby_or_request(agreement: PrimaryAgreement) -> bool:
     return bool(agreement.handover.standbys or agreement.handover.request)
 
 
-async def _withdraw_unread_report(agreement: PrimaryAgreement, *, is_superseded: bool) -> None:
+async def _withdraw_unread_report(agreement: PrimaryAgreement) -> None:
     """Remove the primary's report if no standby is left. It would become outdated, and mislead a later standby."""
-    if not is_superseded and not _has_standby_or_request(agreement):
+    if not _has_standby_or_request(agreement):
         await agreement.write(replace(agreement.handover, primary=None))
 
 
@@ -233,7 +272,8 @@ async def _follow_cancellation(agreement: PrimaryAgreement, *, is_superseded: bo
 
     if agreement.handover.stage not in SWITCHING:
         await reopen_primary(agreement)
-        if archive.status.handover is not None and archive.status.handover.stage in SWITCHING:
+        shown = archive.status.handover.stage if archive.status.handover else None
+        if shown in SWITCHING or (shown == HandoverStage.REQUESTED and agreement.handover.request is None):
             await agreement.show()
 
 
@@ -292,8 +332,7 @@ async def abandon_switchover(context: Context, archive: Archive) -> None:
     cluster = cluster_key(archive.spec.cluster_ref, archive.namespace)
     scan.cluster, scan.admin = await context.clusters.connect_for_cleanup(cluster)
     try:
-        scan.found = await context.archives.open(archive)
-        agreement = PrimaryAgreement(scan, timeline, await scan.found.handovers.read(timeline))
+        agreement = await _open_for_deletion(scan, timeline)
         if agreement.handover.stage is HandoverStage.PROMOTED:
             if not await explain_unallowed(agreement):
                 await keep_closed(agreement, LossUpdates(context.clock()))
@@ -305,3 +344,15 @@ async def abandon_switchover(context: Context, archive: Archive) -> None:
     except ArchiveError as error:
         reason, message = explain_archive_error(error)
         raise WaitingError(reason, f"Sluice has to cancel the switchover first: {message}", AGAIN_SECONDS) from error
+
+
+async def _open_for_deletion(scan: ArchiveScan, timeline: int) -> PrimaryAgreement:
+    """Read the agreement, also in a damaged archive, unless the damage has made the agreement outdated."""
+    archives = scan.context.archives
+    try:
+        scan.found = await archives.open(scan.archive)
+    except ArchiveError:
+        scan.found = await archives.open_without_catalog(scan.archive)
+        if is_behind_status(await scan.found.handovers.read(timeline), scan.archive.status.handover):
+            raise
+    return PrimaryAgreement(scan, timeline, await scan.found.handovers.read(timeline))
