@@ -220,8 +220,15 @@ async def end_transactions(
     Raises:
         KafkaUnreachableError: some transactions may still be open.
     """
+    await end_worker_transactions(admin, fence, run, range(shards), written)
+
+
+async def end_worker_transactions(
+    admin: KafkaAdmin, fence: Callable[[], None], run: str, shards: Collection[int], written: Collection[str]
+) -> None:
+    """As `end_transactions`, for the workers with these numbers."""
     async with _as_worker(admin, fence, run) as become:
-        for shard in range(shards):
+        for shard in shards:
             transactions = await become(shard)
             try:
                 await _end_hanging(admin, transactions, run, written, led=True)

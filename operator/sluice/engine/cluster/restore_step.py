@@ -25,6 +25,7 @@ from sluice.engine.runtime.loop import explain_error, log_failure
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.standby.metrics import measure_standby
 from sluice.engine.standby.previous_primary import follow_previous_primary
+from sluice.engine.standby.reconciler import ReplacedPrimaryError
 from sluice.journal.restore_record import RestoreRecord, RestoreRecords, RestoreStage
 from sluice.journal.standby_record import StandbyRecords
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
@@ -41,6 +42,7 @@ from sluice.plan.restore.state_machine import (
 )
 from sluice.plan.restore.status_messages import report_interruption
 from sluice.plan.standby.status import list_notes_when_ready, report_standby_interruption
+from sluice.plan.standby.ways_out import add_open_now_offer
 
 logger = logging.getLogger(__name__)
 
@@ -251,6 +253,8 @@ class ClusterRestores:
 
         restore = report_interruption(restore, message)
         restore = report_standby_interruption(restore, message, self._context.clock())
+        if not isinstance(error, KafkaUnreachableError | ReplacedPrimaryError):
+            restore = add_open_now_offer(restore, cluster)
         if isinstance(error, ArchiveError) and (error.entries or error.blocking_object):
             restore = restore.model_copy(update={"missing": [*error.entries] or [error.blocking_object]})
         return _RestoreOutcome(restore, reason, stalled)

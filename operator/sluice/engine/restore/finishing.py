@@ -27,7 +27,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.commits import PartitionId
-from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.kafka_types import TopicDescription, TopicPartition, list_leaderless
 from sluice.plan.restore import revocation_and_hold_acls
 from sluice.plan.restore.description import list_approved_fields
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
@@ -51,6 +51,10 @@ from sluice.plan.user.login_names import login_stem
 
 _TAIL: Final = 4
 """Offsets that are looked at after a partition's last restored record. Kafka may write a marker more than once."""
+_UNCHANGED_LEDGER: Final = (
+    f"Sluice couldn't update the history of replays, because topic {ledger.TOPIC} has no leader. A ReplayJob that has"
+    " run before may copy its records again, so don't apply finished ReplayJobs here"
+)
 
 
 async def require_no_other_writer(
@@ -113,11 +117,19 @@ async def _find_untransactional_tails(
 
 
 async def finish_restore(
-    current: RestorePass, record: RestoreRecord, existing: Mapping[str, TopicDescription], positions: Positions
+    current: RestorePass,
+    record: RestoreRecord,
+    existing: Mapping[str, TopicDescription],
+    positions: Positions,
+    *,
+    is_forced: bool = False,
 ) -> list[str]:
-    """Make the restored topics, which are the ``existing`` ones, ready for use. Returns the warnings."""
+    """Make the restored topics, which are the ``existing`` ones, ready for use. Returns the warnings.
+
+    If the end ``is_forced``, a step that Kafka rejects only causes a warning, as it does for an abandoned restore.
+    """
     plan = record.plan
-    is_abandoned = current.cluster.spec.restore_from is None
+    is_abandoned = is_forced or current.cluster.spec.restore_from is None
     warnings = warn_of_further_gaps(plan, sum(position.counts.expired for position in positions.values()))
     warnings += warn_of_missing_records(plan, positions)
     warnings += warn_of_superseded(plan, positions)
@@ -133,7 +145,10 @@ async def finish_restore(
     topics = [topic for topic in plan.topics if topic.name in existing]
     restored = list_restored_topics(plan, {name: topic.id for name, topic in existing.items()}, record.status)
     await run("restore revocations and holds", _restore_markers(current, record))
-    await run("update the ledger", _update_ledger(current, plan, restored, positions))
+    if is_forced and list_leaderless(topic for name, topic in existing.items() if name == ledger.TOPIC):
+        warnings.append(_UNCHANGED_LEDGER)
+    else:
+        await run("update the ledger", _update_ledger(current, plan, restored, positions))
     await run("look for deletion windows", _warn_of_windows(current, topics))
     groups = translate_groups(plan, positions, existing)
     await run("set the groups' offsets", commit_restored_groups(current, groups, list_group_metadata(plan)))

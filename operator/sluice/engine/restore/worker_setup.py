@@ -282,6 +282,11 @@ class RestoreWorkers:
 
         Afterwards, all positions are final.
         """
+        await self.remove(current, plan)
+        await end_transactions(current.admin, self._context.fence, current.run_name, plan.parallelism, written)
+
+    async def remove(self, current: RestorePass, plan: RestorePlan) -> None:
+        """Take the workers' ACLs, and delete the workers. Their transactions may remain open."""
         kube = self._context.kube
         objects = current.describe_workers(plan).objects
         self.forget(current.cluster.key)
@@ -292,4 +297,3 @@ class RestoreWorkers:
         await kube.delete("v1", "Secret", objects.namespace, objects.secret)
         for name in (objects.plan(_EPOCH - 1), objects.plan(_EPOCH), objects.pace):
             await kube.delete("v1", "ConfigMap", objects.namespace, name)
-        await end_transactions(current.admin, self._context.fence, current.run_name, plan.parallelism, written)

@@ -60,9 +60,10 @@ async def leave_after_deletion(context: Context, key: Key, known: KnownStandby) 
     The standby's Archive and Secrets may have been deleted too, so this uses the access to the bucket that ``known``
     remembers. Without that access it does nothing, and if the bucket fails it only logs a warning.
     """
-    chains = known.chains
-    if chains is None:
+    if known.last_opened is None:
         return
+    _, repository = known.last_opened
+    chains = repository.handovers
     record = known.record
     try:
         async with asyncio.timeout(_LEAVING_SECONDS):

@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import Final
 
 from sluice.engine.restore.finishing import commit_restored_groups
-from sluice.engine.restore.step import block_restore
+from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.standby.fill_ranges import read_needed_starts
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.vanished_groups import find_vanished_groups
@@ -170,6 +170,13 @@ async def _require_no_members(admin: KafkaAdmin, groups: Sequence[str]) -> None:
             f"{name_items('group', active, 'have')} members on the standby, so a promotion can't set the committed"
             " offsets. Stop these consumers until the promotion has finished"
         )
+
+
+async def renew_group_offsets(current: RestorePass) -> None:
+    """Commit the groups' present offsets again, so that they don't expire just after the standby has opened."""
+    present = await _read_commits(current.admin)
+    offsets = {group: committed for group, committed in present.offsets.items() if committed}
+    await commit_restored_groups(current, offsets, present.metadata)
 
 
 async def _read_commits(admin: KafkaAdmin) -> StandbyCommits:

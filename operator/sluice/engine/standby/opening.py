@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from typing import Final
@@ -16,9 +15,9 @@ from sluice.engine.restore.step import RestorePass
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import require_unchanged
-from sluice.engine.standby.agreement import leave_agreement
 from sluice.engine.standby.approvals import judge_approvals
-from sluice.engine.standby.ending import abandon_standby, match_groups_to_state
+from sluice.engine.standby.attempts import FailedAttempt
+from sluice.engine.standby.forced_end import abandon_standby
 from sluice.engine.standby.promotion import cancel_promotion
 from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.engine.standby.topics import list_remaining_copies
@@ -29,14 +28,11 @@ from sluice.plan.restore.status_messages import RestoreReport, report_interrupti
 from sluice.plan.standby.description import list_left_behind_in_opening
 from sluice.plan.standby.handover import HandoverStage
 from sluice.plan.standby.key_removal import find_erased_topics
-from sluice.plan.standby.opening import HOW_TO_CONFIRM, explain_opening, refuse_erased_keys
+from sluice.plan.standby.opening import HOW_TO_CONFIRM, UNCANCELLED_PROMOTION, explain_opening, refuse_erased_keys
 from sluice.plan.standby.promotion import hash_promotion, is_own_request, list_left_behind
 from sluice.plan.standby.record import StandbyRecord
-from sluice.plan.standby.state_topics import warn_of_unmatched_state
 from sluice.plan.standby.status import describe_standby, report_standby_interruption
 from sluice.plan.times import describe_duration, format_time
-
-logger = logging.getLogger(__name__)
 
 _PATIENCE: Final = timedelta(minutes=1)
 """A brief outage of the bucket must not cost records, but a standby must remain usable if the bucket is lost."""
@@ -106,7 +102,7 @@ async def _open_without_archive(
     if ruling.waits is not None or unconfirmed or waited < patience:
         await workers.withdraw_unused_key(current.cluster)
         message = _describe_wait(why, patience, unconfirmed, ruling)
-        status = report_interruption(_recall_status(current, known, record), message)
+        status = report_interruption(known.recall_status(current), message)
         status = report_standby_interruption(status, why, now)
         status = _add_approval_state(status, current, record, ruling)
         return RestoreReport(status, is_blocked=bool(unconfirmed) and ruling.waits is None)
@@ -114,13 +110,11 @@ async def _open_without_archive(
     await require_unchanged(current.context, current.cluster)
     if ruling.approval is not None:
         await _audit_approval(current, known, ruling.approval)
-    warning = (
-        "the standby was opened without the archive's last records, so repeat recent Erasures, revocations and"
-        f" holds here. Sluice couldn't follow the archive: {why}"
-    )
-    further_warnings = await _use_readable_part(known, workers, step)
-    erased_keys = step.repository.catalog.amendments.erased if step else ()
-    return await abandon_standby(current, workers, known.record, [warning, *further_warnings], erased_keys)
+    warnings = [UNCANCELLED_PROMOTION] if is_promoting else []
+    if step is not None:
+        step.problems = [why]
+    way = step or FailedAttempt(why)
+    return await abandon_standby(current, known, workers, way, is_failover=False, warnings=warnings)
 
 
 def _judge_opening(current: RestorePass, record: StandbyRecord) -> ApprovalRuling:
@@ -142,13 +136,6 @@ def _describe_wait(why: str, patience: timedelta, unconfirmed: list[str], ruling
             f" {describe_duration(patience)}. The cause is: {why}"
         )
     return message if ruling.waits is None else f"{ruling.waits}. Also, {message}"
-
-
-def _recall_status(current: RestorePass, known: KnownStandby, record: StandbyRecord) -> RestoreStatus:
-    status = known.status or current.cluster.status.restore
-    if status is None or status.standby is None:
-        return describe_standby(record, {}, StandbyState.FILLING)
-    return status
 
 
 def _add_approval_state(
@@ -182,16 +169,3 @@ async def _audit_approval(current: RestorePass, known: KnownStandby, approval: R
     left_behind = list(list_left_behind(current.restore_from))
     detail = {"promotion": "Opening", "primary": record.primary_kafka_id, "leftBehind": left_behind}
     await audit_restore_start(current, audited, detail, format_time(context.clock()))
-
-
-async def _use_readable_part(known: KnownStandby, workers: StandbyWorkers, step: StandbyPass | None) -> list[str]:
-    """Do what is possible if the bucket responds, as it does after another cluster has taken the archive over."""
-    if step is None:
-        return warn_of_unmatched_state(known.record)
-    of_state = None
-    try:
-        of_state = await match_groups_to_state(step, workers)
-        await leave_agreement(step)
-    except (ArchiveError, UserError) as error:
-        logger.warning("%s: can't remove the standby from its archive's list: %s", step.current.cluster.key, error)
-    return warn_of_unmatched_state(known.record) if of_state is None else of_state

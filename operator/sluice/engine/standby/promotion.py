@@ -16,7 +16,7 @@ from sluice.engine.standby.agreement import sign_takeover
 from sluice.engine.standby.approvals import judge_approvals
 from sluice.engine.standby.offsets import follow_offsets
 from sluice.engine.standby.proofs import add_proof
-from sluice.engine.standby.step import StandbyPass
+from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.engine.standby.tail import give_up_tail
 from sluice.engine.standby.topics import look_for_other_writers
 from sluice.engine.standby.workers import StandbyWorkers
@@ -24,7 +24,7 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.approval import REQUESTED_BY
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.restore.frozen_plan import NumberedPoint
+from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan
 from sluice.plan.standby.deadline import compute_deadline_ms
 from sluice.plan.standby.handover import FinalState, HandoverStage, PromotionRequest
 from sluice.plan.standby.key_removal import find_erased_topics
@@ -39,30 +39,41 @@ from sluice.plan.times import format_time
 
 
 async def approve_promotion(step: StandbyPass, wanted: Promotion, newest: NumberedPoint) -> str | None:
-    """Record the promotion if it has its approvals. Otherwise, return what it is waiting for.
-
-    The promotion is first written to the audit log, and then to the standby's record. None means that it was recorded.
-    """
-    current = step.current
-    record = step.record
-    ruling = judge_approvals(current, record, wanted)
+    """Record the promotion if it has its approvals, and return None. Otherwise, return what it is waiting for."""
+    ruling = judge_approvals(step.current, step.record, wanted)
     if ruling.waits is not None:
         return ruling.waits
-    request = _build_request(current, record, wanted, ruling.approval)
-
     catalog = step.repository.catalog
     await catalog.refresh()  # thoroughly, since a failover loses every commit that it doesn't see
-    newest_commit = catalog.head.number if catalog.head else 0
-    approved = ApprovedPromotion(request, ruling.approval, newest_commit, is_opening=current.is_opening)
+    commit = catalog.head.number if catalog.head else 0
+    await record_approval(step.current, step.known, wanted, ruling.approval, step.plan_at(newest), commit)
+    return None
+
+
+async def record_approval(
+    current: RestorePass,
+    known: KnownStandby,
+    wanted: Promotion,
+    approval: ReplayApproval | None,
+    plan: RestorePlan,
+    commit: int = 0,
+) -> ApprovedPromotion:
+    """Write an approved promotion to the audit log, and then to the standby's record. This needs no bucket.
+
+    ``commit`` is the archive commit that a failover has to reach.
+    """
+    record = known.record
+    request = _build_request(current, record, wanted, approval)
+    approved = ApprovedPromotion(request, approval, commit, is_opening=current.is_opening)
     if record.tail_commit:  # a changed request continues the last stage, because no record can follow a tail
         approved = replace(approved, last_commit=record.last_commit, tail_commit=record.tail_commit)
     record = replace(record, promotion=approved)
 
     await require_unchanged(current.context, current.cluster)
-    report_broken_glass(current.context, current.cluster, ruling.approval)
+    report_broken_glass(current.context, current.cluster, approval)
     noun = name_promotion(wanted)
-    status = describe_standby(record, step.positions, StandbyState.PROMOTING)
-    audited = RestoreRecord(RestoreStage.COPYING, step.plan_at(newest), status, request.requested_by)
+    status = describe_standby(record, {}, StandbyState.PROMOTING)
+    audited = RestoreRecord(RestoreStage.COPYING, plan, status, request.requested_by)
     detail: dict[str, object] = {
         "promotion": noun.capitalize(),
         "reason": request.reason,
@@ -73,9 +84,9 @@ async def approve_promotion(step: StandbyPass, wanted: Promotion, newest: Number
         detail["promote"] = wanted.manifest()
     await audit_restore_start(current, audited, detail, format_time(current.context.clock()))
 
-    await step.save(record)
-    step.publish(Reason.PROMOTING, f"{noun} {request.id} is starting")
-    return None
+    await known.save(current, record)
+    current.context.events.publish(current.cluster, "Normal", Reason.PROMOTING, f"{noun} {request.id} is starting")
+    return approved
 
 
 def _build_request(

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
+from functools import partial
 from typing import Final
 
 from sluice.api.objects import Key
@@ -24,24 +25,28 @@ from sluice.engine.restore.recommit_idle_positions import IdlePositionKeeper
 from sluice.engine.restore.revocations import follow_revocations
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
-from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.standby.agreement import draw_random_id, join_agreement, leave_after_deletion
 from sluice.engine.standby.approvals import remember_primary_approvals, track_request
+from sluice.engine.standby.attempts import SHORT_PATIENCE, FailedAttempt, attempt, reach_bucket
 from sluice.engine.standby.blockers import list_blockers, require_own_archive
 from sluice.engine.standby.damaged_agreement import read_agreement
 from sluice.engine.standby.ending import (
     finish_opening,
     finish_promotion,
 )
+from sluice.engine.standby.forced_end import finish_forced_end
 from sluice.engine.standby.last_commit import fix_last_commit, read_last_commit, read_late_topics
 from sluice.engine.standby.offsets import follow_offsets
+from sluice.engine.standby.open_now import open_now
 from sluice.engine.standby.opening import open_standby
 from sluice.engine.standby.promotion import approve_promotion, cancel_promotion, take_over
 from sluice.engine.standby.proofs import add_proof
 from sluice.engine.standby.settings import learn_broker_settings
 from sluice.engine.standby.step import KnownStandby, StandbyPass
+from sluice.engine.standby.tail import skip_overdue_tail
 from sluice.engine.standby.topic_objects import check_topic_objects
 from sluice.engine.standby.topics import follow_topics
 from sluice.engine.standby.workers import StandbyWorkers
@@ -57,6 +62,7 @@ from sluice.plan.restore.status_messages import RestoreReport
 from sluice.plan.standby import promotion
 from sluice.plan.standby import status as standby_status
 from sluice.plan.standby.handover import HandoverStage, PromotionRequest
+from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.opening import imply_opening
 from sluice.plan.standby.progress import StandbyProgress
 from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
@@ -71,6 +77,10 @@ _REVOCATIONS_EVERY: Final = timedelta(hours=1)
 """New revocations are applied immediately. This interval is for ACLs that somebody has removed on the standby."""
 _HURRY_MS: Final = 600_000
 """A promotion that takes longer is blocked or waits for a fill, and frequent requests to the bucket cost money."""
+
+
+class ReplacedPrimaryError(UserError):
+    """Another cluster has replaced the standby's primary, so no failover can make the standby the primary."""
 
 
 class Standbys:
@@ -188,15 +198,25 @@ class Standbys:
         """Follow the archive, and return the report. In the end, return the record of an ended restore."""
         known = self._known[current.cluster.key]
         current = replace(current, implied=imply_opening(current.cluster.spec.restore_from, known.record))
-        if self._idle_positions.is_due(current):  # first, because the bucket may be the reason why no worker runs
-            positions = await read_positions(current.admin, current.run_name)
-            shards = {place: fill.shard for place, fill in known.record.fills.items() if place in positions}
-            await self._idle_positions.renew(current, shards, positions, {})
+        if end := known.record.forced_end:
+            return await finish_forced_end(current, known, await reach_bucket(current, known), end)
         await track_request(current, known)
+        wanted = promotion.find_wanted_promotion(current.restore_from, known.record)
+        if wanted is not None and opens_now(wanted):
+            if known.record.promotion is None:  # its approval may take days
+                await attempt(current, partial(self._renew_idle_positions, current, known), SHORT_PATIENCE)
+            return await open_now(current, known, self._workers, wanted, self._take_steps)
+        await self._renew_idle_positions(current, known)  # first, because the bucket may be why no worker runs
         if current.is_opening:
             return await open_standby(current, known, self._workers, self._take_steps)
         known.without_archive_since = None
         return await self._take_steps(await StandbyPass.open(current, known))
+
+    async def _renew_idle_positions(self, current: RestorePass, known: KnownStandby) -> None:
+        if self._idle_positions.is_due(current):
+            positions = await read_positions(current.admin, current.run_name)
+            shards = {place: fill.shard for place, fill in known.record.fills.items() if place in positions}
+            await self._idle_positions.renew(current, shards, positions, {})
 
     async def _take_steps(self, step: StandbyPass) -> RestoreRecord | RestoreReport:
         """Follow the archive, set the groups' offsets, and advance a promotion as far as possible."""
@@ -244,9 +264,9 @@ class Standbys:
     async def _follow(self, step: StandbyPass) -> NumberedPoint:
         """Bring topics, workers and revocations up to the newest restore point, and return that point."""
         catalog = step.repository.catalog
-        if successor := _find_successor(step):
+        if successor := step.find_replacement():
             await self._workers.pause(step.current)
-            raise block_restore(explain_replacement(step.record, successor))
+            raise ReplacedPrimaryError(Reason.RESTORE_BLOCKED, explain_replacement(step.record, successor))
 
         last = await read_last_commit(step)
         has_point = last.point_commit >= catalog.amendments.expiry.first_commit
@@ -255,15 +275,16 @@ class Standbys:
             raise block_restore("the archive's last restore point has expired. Check the primary's Archive")
         newest = NumberedPoint(commit.number, commit.point, find_compacted_topics(commit))
         step.seen_commit = last.number
-        if step.is_failing_over:
+        if step.is_failing_over and not step.opens_now:  # a new topic would replace the running workers
             step.late = await read_late_topics(step, newest, last)
 
         await join_agreement(step)
         await learn_broker_settings(step)
         await follow_topics(step, self._workers, commit, step.list_wanted(newest))
         plan = step.plan_at(newest)
-        if why_stopped := await self._run_workers(step, plan, newest):
-            step.problems.append(why_stopped)
+        step.why_stopped = await self._run_workers(step, plan, newest)
+        if step.why_stopped:
+            step.problems.append(step.why_stopped)
         await _follow_revocations_if_due(step, plan)
         return newest
 
@@ -274,9 +295,13 @@ class Standbys:
             await self._workers.pause(step.current)
             step.has_room = False
             return wait.message
-        if step.record.topics and not _has_last_commit(step, newest):
+        if not step.record.topics or _has_last_commit(step, newest):
+            return ""
+        if not step.record.tail_commit:
             return await self._workers.keep_following(step)
-        return ""
+        # If Kubernetes rejects the workers, the failover has to get as far as giving up its tail.
+        result = await attempt(step.current, partial(self._workers.keep_following, step))
+        return result.why if isinstance(result, FailedAttempt) else result
 
 
 async def _find_complete_until(
@@ -290,15 +315,6 @@ async def _find_complete_until(
         return format_ms(oldest.point.complete_ms)
     restore = step.current.cluster.status.restore
     return restore.standby.complete_until if restore and restore.standby else None
-
-
-def _find_successor(step: StandbyPass) -> str:
-    """The Kafka cluster that has replaced this standby's primary; empty if none has."""
-    if step.handover.successor:
-        return step.handover.successor
-    # Release 0.4.0 records no takeover, but the successor starts a new archive generation.
-    generations = step.repository.catalog.amendments.timelines
-    return next((each.kafka_id for each in generations if each.number > step.record.timeline), "")
 
 
 async def _follow_revocations_if_due(step: StandbyPass, plan: RestorePlan) -> None:
@@ -353,6 +369,10 @@ async def _promote(
                 await fix_last_commit(step, workers, approved)
                 if _is_progress_outdated(step, newest):
                     return _wait_while(step, "is copying the last archived records")
+            case PromotionAction.WAIT_FOR_TAIL if approved is not None:
+                if not await skip_overdue_tail(step, approved):
+                    return decision
+                progress = step.assess(newest)
             case PromotionAction.TAKE_OVER if approved is not None:
                 await take_over(step, approved.request, newest, applied)
                 return decision

@@ -10,9 +10,8 @@ from datetime import datetime, timedelta
 from sluice.api.objects import Archive
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestoreStatus
-from sluice.api.standby import PromotionMode
+from sluice.api.standby import PromotionMode, StandbyState
 from sluice.archive.errors import DamagedArchiveError, NameTakenError
-from sluice.archive.handovers import HandoverChains
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.restore.revocations import AuditedRevocations
 from sluice.engine.restore.step import JOURNAL, RestorePass, require_same_archive
@@ -32,13 +31,15 @@ from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.handover import Handover
 from sluice.plan.standby.kept_topics import has_lost_all_topics
 from sluice.plan.standby.late_topics import LateTopics
+from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.progress import StandbyProgress, assess_progress
 from sluice.plan.standby.promotion import end_promotion_before, find_wanted_promotion, list_given_up, list_left_behind
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.report import ObservedStandby
 from sluice.plan.standby.residency import StandbyResidency
-from sluice.plan.standby.status import warn_of_exempt_topics
-from sluice.plan.standby.tail import list_topics_without_tail
+from sluice.plan.standby.status import describe_standby, warn_of_exempt_topics
+from sluice.plan.standby.tail import SKIPPED_TAIL, TailWatch, list_topics_without_tail
+from sluice.plan.standby.takeover import has_taken_over
 from sluice.plan.standby.topics import list_wanted_topics
 
 
@@ -52,7 +53,8 @@ class KnownStandby:
         defaults: the defaults of this Kafka cluster's topics. ``lifted`` is as in `find_lifted_settings`.
         warnings: those of the steps that don't run in each reconciliation, by step.
         without_archive_since: the time since which a standby that is opening has been unable to follow its archive.
-        chains: the last way to the agreement, for leaving it after all of the standby's objects were deleted.
+        tail_watch: the progress of a failover's tail. A restart gives the workers their time again.
+        last_opened: the last way to the bucket, which still works without the Archive, its Secrets, or Vault.
     """
 
     record: StandbyRecord
@@ -65,11 +67,12 @@ class KnownStandby:
     defaults: Mapping[str, str] = field(default_factory=dict)
     lifted: Mapping[str, str] = field(default_factory=dict)
     warnings: dict[str, list[str]] = field(default_factory=dict)
-    chains: HandoverChains | None = None
+    last_opened: tuple[Archive, ArchiveRepository] | None = None
     groups: int | None = None
     groups_time: str | None = None
     last_runs: dict[str, tuple[datetime, object]] = field(default_factory=dict)
     without_archive_since: datetime | None = None
+    tail_watch: TailWatch | None = None
     lost_amendment: DamagedArchiveError | None = None
 
     async def save(self, current: RestorePass, record: StandbyRecord) -> None:
@@ -79,6 +82,13 @@ class KnownStandby:
             await StandbyRecords(current.admin, current.context.fence).write(record)
             self.record = record
             self.is_current = True
+
+    def recall_status(self, current: RestorePass) -> RestoreStatus:
+        """The standby's last status, for a reconciliation that doesn't follow the archive."""
+        status = self.status or current.cluster.status.restore
+        if status is None or status.standby is None:
+            return describe_standby(self.record, {}, StandbyState.FILLING)
+        return status
 
 
 @dataclass
@@ -99,6 +109,8 @@ class StandbyPass:
     seen_commit: int = 0
     """The archive commit up to which the topics have been compared with the archive."""
     has_room: bool = True
+    why_stopped: str = ""
+    """The one of the ``problems`` that keeps the workers from copying."""
 
     @classmethod
     async def open(cls, current: RestorePass, known: KnownStandby) -> StandbyPass:
@@ -112,9 +124,30 @@ class StandbyPass:
         require_same_archive(archive, repository.identity.archive_id, record.archive_id, "standby")
         record = end_promotion_before(record, repository.catalog.first_ignored)
         await known.save(current, replace(record, archive=archive.name))
-        known.chains = repository.handovers
+        known.last_opened = archive, repository
         handover = await read_agreement(current, repository, record.timeline, allowed)
         return cls(current, known, archive, repository, handover)
+
+    @classmethod
+    async def open_as_before(cls, current: RestorePass, known: KnownStandby) -> StandbyPass | None:
+        """Read the agreement with the credentials and the encryption keys that this process still has, if any."""
+        if known.last_opened is None:
+            return None
+        archive, repository = known.last_opened
+        present: Archive = current.context.index.resource(archive.key) or archive
+        # Somebody who has switched to a copy of the bucket for a rehearsal must not close the real primary.
+        if current.restore_from.archive.name != archive.name or present.spec.storage != archive.spec.storage:
+            return None
+        return cls(current, known, archive, repository, await repository.handovers.read(known.record.timeline))
+
+    @classmethod
+    async def open_without_catalog(cls, current: RestorePass, known: KnownStandby) -> StandbyPass:
+        """Read the agreement of an archive whose commits or amendments may be damaged."""
+        archives = current.context.archives
+        archive = archives.find(current.cluster.namespace, current.restore_from.archive.name)
+        repository = await archives.open_without_catalog(archive)
+        require_same_archive(archive, repository.identity.archive_id, known.record.archive_id, "standby")
+        return cls(current, known, archive, repository, await repository.handovers.read(known.record.timeline))
 
     @property
     def record(self) -> StandbyRecord:
@@ -135,6 +168,11 @@ class StandbyPass:
         return wanted is not None and wanted.mode is PromotionMode.FAILOVER
 
     @property
+    def opens_now(self) -> bool:
+        """Whether the spec requests a failover with ``openNow``, which may still be waiting for its approvals."""
+        return opens_now(find_wanted_promotion(self.current.restore_from, self.record))
+
+    @property
     def given_up(self) -> frozenset[str]:
         """The topics that get no more records: a failover doesn't wait for them, or their residency forbids it."""
         return self.residency.forbidden.union(list_given_up(self.record))
@@ -142,6 +180,8 @@ class StandbyPass:
     @property
     def dispensable(self) -> frozenset[str]:
         """The topics whose problems block no promotion: those that are given up, or will be once that is approved."""
+        if self.opens_now:
+            return self.given_up.union(self.record.topics)
         return self.given_up.union(list_left_behind(self.current.restore_from) if self.is_failing_over else ())
 
     @property
@@ -149,6 +189,15 @@ class StandbyPass:
         """The positions of the other topics. No worker updates the notes of a topic that is given up."""
         dispensable = self.dispensable
         return {place: position for place, position in self.positions.items() if place.topic not in dispensable}
+
+    def find_replacement(self) -> str:
+        """The id of another Kafka cluster, or of a clone, that has replaced the primary; empty if none has."""
+        if has_taken_over(self.handover, self.record):
+            return ""
+        # Release 0.4.0 records no takeover, but the successor starts a new archive generation.
+        generations = self.repository.catalog.amendments.timelines
+        later = (each.kafka_id for each in generations if each.number > self.record.timeline)
+        return self.handover.successor or next(later, "")
 
     async def save(self, record: StandbyRecord) -> None:
         """Store the record, if it has changed."""
@@ -188,7 +237,10 @@ class StandbyPass:
         progress = assess_progress(self.record, self.list_wanted(at), self.positions, given_up)
         outdated = {name: why for name, why in progress.outdated.items() if name not in self.residency.forbidden}
         progress = replace(progress, outdated=outdated)  # the residency has its own messages
-        return replace(progress, without_tail=list_topics_without_tail(self.record, self.positions, at, given_up))
+        without_tail = list_topics_without_tail(self.record, self.positions, at, given_up)
+        if self.record.skips_tail:
+            return replace(progress, outdated=dict.fromkeys(without_tail, SKIPPED_TAIL) | outdated)
+        return replace(progress, without_tail=without_tail)
 
     def observe(self, newest: NumberedPoint, progress: StandbyProgress, complete_until: str | None) -> ObservedStandby:
         """Collect the values that the status reports."""
@@ -207,6 +259,7 @@ class StandbyPass:
             known.groups,
             known.groups_time,
             warnings,
+            self.why_stopped,
         )
 
     def list_wanted(self, at: NumberedPoint) -> dict[str, TopicAtPoint]:

@@ -62,6 +62,7 @@ from sluice.plan.standby.topics import (
     is_kept_for_loss,
     is_scanning_keys,
 )
+from sluice.plan.standby.ways_out import offer_giving_up
 from sluice.plan.text import describe_partitions, name_items
 
 _MAP_REPLICAS: Final = 3
@@ -84,8 +85,7 @@ async def follow_topics(
     on_standby = await _describe_copies(step)
 
     # Update the record from the archive, and remove the keys and topics that the standby must no longer have.
-    await note_primary_losses(step)
-    await _note_changes(step, newest, wanted)
+    await note_archive_changes(step, newest, wanted)
     await remove_erased_keys(step, newest, on_standby)
     with step.collect_problems():
         await _remove_topics(step, workers, newest, wanted, on_standby)
@@ -141,14 +141,15 @@ def _report_refused_records(step: StandbyPass) -> None:
     if refused:
         step.problems.append(
             f"the standby has rejected records of {name_items('topic', refused)}, and the workers are retrying. If this"
-            " continues, see their logs for Kafka's reason"
+            f" continues, see their logs for Kafka's reason. {offer_giving_up(refused)}"
         )
 
 
 def _report_leaderless(step: StandbyPass) -> None:
     dispensable = step.dispensable
     if needed := sorted(place for place in step.leaderless if place.topic not in dispensable):
-        step.problems.append(f"the standby has no leader for {describe_partitions(needed)}. Check its brokers")
+        offer = offer_giving_up([place.topic for place in needed])
+        step.problems.append(f"the standby has no leader for {describe_partitions(needed)}. Check its brokers. {offer}")
     warnings = step.known.warnings["leaders"] = []
     if others := sorted(step.leaderless.difference(needed)):
         warnings.append(
@@ -211,12 +212,13 @@ async def _count_brokers(step: StandbyPass) -> int:
     return len(brokers_for_new_topics(current.cluster, description))
 
 
-async def _note_changes(step: StandbyPass, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint]) -> None:
+async def note_archive_changes(step: StandbyPass, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint]) -> None:
     """Update each topic in the standby's record from the archive commit ``newest``, and save the record.
 
-    This covers the primary's settings, the residency, whether the topic has left the archive, whether it contains an
-    application's state (``ends_at_point``), and whether the standby has rejected its records.
+    This covers the primary's losses and settings, the residency, whether the topic has left the archive, whether it
+    contains an application's state (``ends_at_point``), and whether the standby has rejected its records.
     """
+    await note_primary_losses(step)
     state_topic_ids = _list_state_topics(newest)
     commits = [step.repository.catalog.head or newest, newest]
     topics = []
@@ -345,7 +347,7 @@ def _report_blocked_refills(
     """Report the ``removals`` that have an obstacle: the urgent ones as problems, and the others as warnings."""
     urgent = {name: removal.reason for name, removal in removals.items() if removal.is_urgent}
     not_urgent = {name: removal.reason for name, removal in removals.items() if not removal.is_urgent}
-    step.problems += refill_obstacles.describe_blocked_refills(urgent, obstacles)
+    step.problems += refill_obstacles.describe_blocked_refills(urgent, obstacles, blocks_failover=True)
     step.known.warnings["refills"] = refill_obstacles.describe_blocked_refills(not_urgent, obstacles)
 
 

@@ -41,6 +41,12 @@ class LateTopics:
             extended[name] = replace(topic, starts=[*topic.starts, *empty], ends=[*topic.ends, *empty])
         return extended
 
+    def select_copied(self, counts: Mapping[str, int]) -> LateTopics:
+        """The additions that a standby has made, whose topics have these numbers of partitions."""
+        topics = [topic for topic in self.topics if topic.name in counts]
+        partitions = {name: count for name, count in self.partitions.items() if counts.get(name) == count}
+        return replace(self, topics=topics, partitions=partitions)
+
     def remove_from_others(self, point: RestorePoint) -> RestorePoint:
         """The restore point without the copied topics among those that it lists as not included."""
         copied = {topic.name for topic in self.topics}

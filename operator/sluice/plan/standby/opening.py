@@ -13,14 +13,18 @@ from pydantic import Field
 
 from sluice.api.restore import RestoredArchive, RestoreFrom, RestorePhase
 from sluice.api.standby import Promotion, PromotionMode
-from sluice.plan.restore.missing_records_confirmation import LEFT_BEHIND
 from sluice.plan.restore.status_messages import RestoreReport
 from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.standby.ways_out import quote_topic_entries
 from sluice.plan.text import name_items
 
 HOW_TO_CONFIRM: Final = (
     "To change allowMissing, put spec.restoreFrom back with the entries, and remove it again when the cluster's Ready"
     " condition has changed"
+)
+UNCANCELLED_PROMOTION: Final = (
+    "Sluice couldn't cancel the promotion in the archive's bucket, so the primary may remain closed. Check the status"
+    " of the primary's Archive"
 )
 _REMOVED: Final = (
     "spec.restoreFrom was removed, so this standby will open as an independent copy unless you put the field back"
@@ -63,8 +67,8 @@ def refuse_erased_keys(names: Sequence[str]) -> str:
     """The sentences of a standby that can't open, because only the archive could help to remove these topics' keys."""
     return (
         f"Meanwhile, it doesn't open, because {name_items('topic', names)} may contain an erased key. To open it"
-        f' with such a topic, add "{LEFT_BEHIND}<name>" to spec.restoreFrom.allowMissing, and then repeat the Erasure'
-        " for this cluster. To open it without the topic, delete the topic on the standby"
+        f" with that key, add {quote_topic_entries(names)} to spec.restoreFrom.allowMissing, and then repeat the"
+        " Erasure for this cluster. To open it without such a topic, delete the topic on the standby"
     )
 
 

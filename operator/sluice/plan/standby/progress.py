@@ -65,6 +65,10 @@ class StandbyProgress:
             waits.append(f"Sluice is still removing an erased key from {name_items('topic', self.erasing)}")
         return waits
 
+    def list_differing(self) -> set[str]:
+        """The filled topics whose copies may differ from the primary's topics."""
+        return {*self.outdated, *self.kept, *(hole.topic for hole in self.holes)}
+
     def list_kept(self) -> list[str]:
         """The reasons against a switchover that come from ``kept`` and ``lost`` topics."""
         reasons = [describe_ways_out(self.lost.values())] if self.lost else []

@@ -20,6 +20,8 @@ from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.opening import name_promotion
 from sluice.plan.standby.progress import StandbyProgress, name_standby_holes
 from sluice.plan.standby.record import ApprovedPromotion, StandbyRecord
+from sluice.plan.standby.tail import TAIL_PATIENCE
+from sluice.plan.standby.ways_out import offer_giving_up
 from sluice.plan.text import join_some, name_items
 from sluice.plan.times import describe_duration
 
@@ -27,12 +29,8 @@ _LONGEST_DELAY: Final = timedelta(minutes=2)
 """Nobody can write while the standby catches up with a closed primary, so it has to be close behind at the start."""
 _RENEW_REQUEST_MS: Final = 120_000
 """The primary doesn't close for an old request, because its standby may be gone."""
-_HOW_TO_HURRY: Final = (
-    f'To continue with an incomplete topic instead, add "{LEFT_BEHIND}<name>" to spec.restoreFrom.allowMissing'
-)
-_HOW_TO_KEEP_KEY: Final = (
-    f'To open a topic that may still contain an erased key, add "{LEFT_BEHIND}<name>" to'
-    " spec.restoreFrom.allowMissing. You then have to repeat the Erasure for this cluster"
+_KEY_REMAINS: Final = (
+    "A topic that you give up keeps its erased key. You then have to repeat the Erasure for this cluster"
 )
 _HOW_TO_CANCEL: Final = "To cancel the switchover and reopen the primary, remove spec.restoreFrom.promote"
 
@@ -77,6 +75,8 @@ class PromotionAction(Enum):
     CANCEL = auto()
     FIX_LAST_COMMIT = auto()
     """Stop following the archive, so that a failover's topics and groups come from the same commit."""
+    WAIT_FOR_TAIL = auto()
+    """Wait for a failover's tail, which is all that is missing, for as long as the workers make progress."""
     TAKE_OVER = auto()
 
 
@@ -263,18 +263,41 @@ def _decide_failover(
     commit = max([approved.last_commit or approved.commit, *fill_commits])
     # In a disaster, most problems matter only if they keep records from arriving.
     reasons = blockers.refusals if progress.has_reached(commit) else blockers.problems
-    action, message = _decide_takeover(name_promotion(wanted), progress, commit, reasons)
+    noun = name_promotion(wanted)
+    lacks_only_tail = progress.without_tail and replace(progress, without_tail=()).has_reached(commit)
+    if lacks_only_tail and not blockers.refusals:
+        return PromotionDecision(PromotionAction.WAIT_FOR_TAIL, _describe_tail_wait(noun, progress, blockers))
+    decision = _decide_takeover(noun, progress, commit, reasons)
     # Before the takeover, the standby stops following, so that topics and groups come from the same commit.
-    if action is PromotionAction.TAKE_OVER and not approved.last_commit:
+    if decision.action is PromotionAction.TAKE_OVER and not approved.last_commit:
         return PromotionDecision(PromotionAction.FIX_LAST_COMMIT)
-    if progress.without_tail:
-        waiting = name_items("topic", progress.without_tail)
-        message += f". The records behind open transactions haven't reached {waiting} yet"
-    if progress.filling or progress.without_tail:
-        message += f". {_HOW_TO_HURRY}"
+    # A problem has its own way out. Giving up a topic that only waits because of that problem would lose records.
+    if decision.action is PromotionAction.WAIT and (waits := list_failover_waits(progress)):
+        return decision._replace(message=f"the {noun} is waiting, because {'. Also, '.join(waits)}")
     if progress.erasing:
-        message += f". {_HOW_TO_KEEP_KEY}"
-    return PromotionDecision(action, message)
+        return decision._replace(message=f"{decision.message}. {_KEY_REMAINS}")
+    return decision
+
+
+def list_failover_waits(progress: StandbyProgress) -> list[str]:
+    """The work that has to finish before a failover, each with the entries that give up its topics."""
+    waits = []
+    if progress.filling:
+        (filling,) = replace(progress, erasing=()).list_waits()
+        waits.append(f"{filling}. {offer_giving_up(progress.filling)}")
+    if progress.erasing:
+        (erasing,) = replace(progress, filling=()).list_waits()
+        waits.append(f"{erasing}. {offer_giving_up(progress.erasing)}. {_KEY_REMAINS}")
+    return waits
+
+
+def _describe_tail_wait(noun: str, progress: StandbyProgress, blockers: PromotionBlockers) -> str:
+    message = (
+        f"the {noun} is waiting, because the records behind open transactions haven't reached"
+        f" {name_items('topic', progress.without_tail)} yet. It continues without these records if the workers make no"
+        f" progress for {describe_duration(TAIL_PATIENCE)}"
+    )
+    return ". Also, ".join([message, *blockers.problems])
 
 
 def _decide_after_cancellation(record: StandbyRecord, handover: Handover) -> PromotionDecision | None:

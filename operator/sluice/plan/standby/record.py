@@ -9,13 +9,14 @@ from functools import cached_property
 from typing import NamedTuple
 
 from sluice.api.replay_approval import ReplayApproval
+from sluice.api.restore import ApplicationStep
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
-from sluice.plan.standby.handover import PromotionRequest
+from sluice.plan.standby.handover import OffsetsByTopic, PromotionRequest
 from sluice.plan.standby.offset_map import MappedPartition
 
 
@@ -156,6 +157,7 @@ class ApprovedPromotion:
     ``last_commit`` is the commit at which a failover ends. It is 0 until the workers have reached ``commit``.
     ``tail_commit`` is the commit of its restore point, if it appends that point's tail.
     If it ``is_opening``, it has no entry in the agreement, so ``opened_commit`` is its point of no return.
+    If it ``skips_tail``, it no longer waits for that tail, because the workers have made no progress.
     """
 
     request: PromotionRequest
@@ -165,6 +167,35 @@ class ApprovedPromotion:
     tail_commit: int = 0
     is_opening: bool = False
     opened_commit: int = 0
+    skips_tail: bool = False
+
+
+@dataclass(frozen=True)
+class ForcedEnd:
+    """The findings of a standby that opens with the records that it has. Storing them is its point of no return.
+
+    Attributes:
+        copied: as in a `Handover`, and so are ``incomplete``, ``copied_commit`` and ``state_topics``.
+        commit: the archive commit with the restore point that all following partitions have reached; 0 if unknown.
+        newest_commit: the archive commit with the primary's last restore point; 0 if the archive couldn't be read.
+        complete_until: as in the status, and so are ``groups_time``, ``groups`` and ``applications``.
+        is_failover: it is meant to replace the primary. Otherwise, it becomes an independent copy.
+        successor: the Kafka cluster that had already replaced the primary, if the standby was meant to.
+    """
+
+    incomplete: tuple[str, ...]
+    warnings: tuple[str, ...]
+    copied: OffsetsByTopic
+    copied_commit: int
+    state_topics: tuple[str, ...]
+    commit: int = 0
+    newest_commit: int = 0
+    complete_until: str | None = None
+    groups_time: str | None = None
+    groups: int | None = None
+    applications: list[ApplicationStep] | None = None
+    is_failover: bool = False
+    successor: str = ""
 
 
 @dataclass(frozen=True)
@@ -200,6 +231,7 @@ class StandbyRecord:
         random_id: the id that it got at its start. Empty if release 0.4.0 has started it, or has written the record.
         takeover: its last attempt to become the primary. A cancellation keeps it, since the write may yet arrive.
         vanished_groups: the groups that it keeps although the primary no longer has them.
+        forced_end: set once it opens with the records that it has, whatever the spec requests afterwards.
     """
 
     archive: str
@@ -222,6 +254,7 @@ class StandbyRecord:
     takeover: TakeoverAttempt | None = None
     extensions: tuple[RequestExtension, ...] = ()
     vanished_groups: Mapping[str, VanishedGroup] = field(default_factory=dict)
+    forced_end: ForcedEnd | None = None
 
     @property
     def id(self) -> str:
@@ -242,6 +275,11 @@ class StandbyRecord:
     def tail_commit(self) -> int:
         """The archive commit whose restore point's tail a failover appends, or 0."""
         return self.promotion.tail_commit if self.promotion else 0
+
+    @property
+    def skips_tail(self) -> bool:
+        """Whether a failover has given up its tail."""
+        return self.promotion is not None and self.promotion.skips_tail
 
     @property
     def opened_commit(self) -> int:
@@ -277,6 +315,17 @@ class StandbyRecord:
     def identify(self, place: TopicPartition) -> PartitionId:
         """The id of one of its partitions in the archive."""
         return PartitionId(self.topics[place.topic].source_id, place.partition)
+
+    def index_by_source(self, offsets: Mapping[TopicPartition, int]) -> OffsetsByTopic:
+        """Offsets of its partitions by the primary's topic ids, as the agreement stores them."""
+        return {
+            topic.source_id: {place.partition: offsets[place] for place in topic.places if place in offsets}
+            for topic in self.topics.values()
+        }
+
+    def list_state_topics(self) -> list[str]:
+        """The names of the topics that contain an application's state."""
+        return sorted(name for name, topic in self.topics.items() if topic.ends_at_point)
 
     def with_topics(self, *topics: StandbyTopic) -> StandbyRecord:
         """The record with these topics added or replaced."""

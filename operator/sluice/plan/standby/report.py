@@ -8,7 +8,7 @@ from datetime import datetime
 
 from sluice.api.objects import Cluster
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
-from sluice.api.standby import MOST_LISTED, PromotionMode, StandbyState
+from sluice.api.standby import MOST_LISTED, Promotion, PromotionMode, StandbyState
 from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS, NumberedPoint
@@ -22,17 +22,22 @@ from sluice.plan.standby.deadline import warn_of_ignored_deadline
 from sluice.plan.standby.description import list_left_behind_in_opening
 from sluice.plan.standby.handover import Handover
 from sluice.plan.standby.open_access import warn_of_open_standby
-from sluice.plan.standby.open_now import warn_of_ignored_open_now
+from sluice.plan.standby.open_now import is_minute_over, warn_of_ignored_open_now
+from sluice.plan.standby.opening import StandbyOpening
 from sluice.plan.standby.progress import StandbyProgress
 from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.vanished_groups import warn_of_vanished_groups
+from sluice.plan.standby.ways_out import offer_open_now
 from sluice.plan.text import join_sentences
 
 
 @dataclass(frozen=True)
 class ObservedStandby:
-    """A standby at the end of a reconciliation. ``warnings`` are those of the archive and of the steps."""
+    """A standby at the end of a reconciliation. ``warnings`` are those of the archive and of the steps.
+
+    ``why_stopped`` is the problem that keeps the workers from copying, if there is one.
+    """
 
     cluster: Cluster
     record: StandbyRecord
@@ -44,6 +49,7 @@ class ObservedStandby:
     groups: int | None
     groups_time: str | None
     warnings: Sequence[str]
+    why_stopped: str = ""
 
 
 def report_standby(
@@ -59,8 +65,9 @@ def report_standby(
     following = f"this cluster is a standby of Kafka cluster {record.primary_kafka_id}"
     waits = seen.progress.list_waits()
     summary = join_sentences([following, *waits, *blockers.problems, *blockers.differences, *ignored_fields])
+    offer = offer_open_now(seen.cluster, record.id) if _needs_open_now(wanted, seen, decision, now) else []
     fields = {
-        "message": join_sentences([decision.message or summary, *ignored_in_request]),
+        "message": join_sentences([decision.message or summary, *offer, *ignored_in_request]),
         "commit": seen.progress.commit,
         "newest_commit": seen.newest.commit,
         "groups": seen.groups,
@@ -75,8 +82,29 @@ def report_standby(
             "left_behind": list_left_behind_in_opening(spec),
             "plan_hash": promotion.hash_promotion(spec, record),
         }
-    needs_person = decision.action is PromotionAction.BLOCK or bool(blockers.problems)
+    has_lasting_problem = bool(blockers.problems) and decision.action is not PromotionAction.WAIT_FOR_TAIL
+    needs_person = decision.action is PromotionAction.BLOCK or has_lasting_problem
     return RestoreReport(status.model_copy(update=fields), needs_person)
+
+
+def _needs_open_now(
+    wanted: Promotion | None, seen: ObservedStandby, decision: PromotionDecision, now: datetime
+) -> bool:
+    """Whether the message offers ``openNow``. That would replace the primary, so an opening gets it only for pods."""
+    approved = seen.record.promotion
+    if wanted is None or wanted.mode is not PromotionMode.FAILOVER or approved is None:
+        return False
+    if decision.action is PromotionAction.WAIT:  # Kubernetes reports no problem of a pod on a node that was just lost
+        return is_minute_over(approved.request, int(now.timestamp() * 1000))
+    if decision.action is PromotionAction.BLOCK:
+        return bool(seen.why_stopped) or not isinstance(wanted, StandbyOpening)
+    return False
+
+
+def _list_failover_blockers(seen: ObservedStandby, blockers: PromotionBlockers) -> list[str]:
+    offer = offer_open_now(seen.cluster, seen.record.id)
+    problems = [join_sentences([each, *offer]) if each == seen.why_stopped else each for each in blockers.problems]
+    return [*problems, *promotion.list_failover_waits(seen.progress)]
 
 
 def _describe_following(
@@ -97,7 +125,7 @@ def _describe_following(
         filling=filling[:MOST_LISTED] or None,
         lost_on_primary=list(seen.progress.lost)[:MOST_LISTED] or None,
         switchover_blockers=switchover_blockers or None,
-        failover_blockers=[*blockers.problems, *seen.progress.list_waits()] or None,
+        failover_blockers=_list_failover_blockers(seen, blockers) or None,
         stop_clients_because=(primary and primary.stop_clients_because) or None,
         long_transactions=None if long_transactions is None else list(long_transactions),
     )

@@ -60,7 +60,7 @@ def warn_of_omitted_state(
 
 def warn_of_unmatched_state(record: StandbyRecord) -> list[str]:
     """The warning for an abandoned standby whose groups couldn't be set a last time."""
-    names = sorted(name for name, topic in record.topics.items() if topic.ends_at_point)
+    names = record.list_state_topics()
     message = (
         f"the state in {name_items('topic', names)} may be newer than the consumer groups' offsets, because Sluice"
         " couldn't set these offsets from the last restore point. Kafka Streams may count records twice"

@@ -177,11 +177,16 @@ def show_agreement(status: RestoreStatus, handover: Handover, timelines: Sequenc
     # The Kafka ids of the archive's primaries since the generation that this standby followed.
     later = [timeline.kafka_id for timeline in timelines if timeline.number > standby.timeline]
     loss, why_open = handover.loss, handover.open_because or explain_unlisted_promotion(handover, standby.id)
-    if handover.promoted != status.kafka_id:
-        loss, why_open = None, "the bucket doesn't contain this promotion, which may have used a copy of the bucket"
-    elif standby.primary_kafka_id in later:  # release 0.4.0 doesn't record its reopening in the agreement
+    if standby.primary_kafka_id in later:  # release 0.4.0 doesn't record its reopening in the agreement
         why_open = TAKEN_BACK
-    previous = describe_previous_primary(loss, was_closed=handover.was_closed_by_acls, why_open=why_open)
+    if handover.promoted == status.kafka_id:
+        previous = describe_previous_primary(loss, was_closed=handover.was_closed_by_acls, why_open=why_open)
+    else:
+        why = "the bucket doesn't contain this promotion, which was made on a copy of the bucket or without any"
+        archiving = later[-1] if later else handover.successor or standby.primary_kafka_id
+        if handover.successor not in ("", status.kafka_id):
+            why += f". Kafka cluster {handover.successor} has replaced that primary too, and may also be in use"
+        previous = describe_unclosed_primary(why, None if archiving == status.kafka_id else archiving)
     status = update_standby(status, previous_primary=previous)
     if set(later) <= {status.kafka_id}:
         return status
@@ -192,6 +197,26 @@ def show_agreement(status: RestoreStatus, handover: Handover, timelines: Sequenc
         f" delete its Archive and MessagingCluster, and then all its topics, including {RECORD_TOPIC}"
     )
     return status.model_copy(update={"message": f"this cluster was promoted at {status.completion_time}, {since}"})
+
+
+def describe_unclosed_primary(why: str, archive_owner: str | None) -> PreviousPrimary:
+    """Describe a previous primary that will never learn of the promotion, and the steps that the user has to take.
+
+    ``archive_owner`` is the Kafka cluster that the archive belongs to, or None if this cluster has taken it over.
+    """
+    sentences = [
+        f"the previous primary may accept writes, and won't close automatically, because {why}",
+        "If this cluster replaces it, close it yourself as soon as you can reach it: stop its clients, and delete its"
+        " User objects, or add an ACL there that denies Write on all topics for User:*",
+        "Sluice can't count the records that only the previous primary has",
+    ]
+    if archive_owner is not None:
+        sentences.append(
+            f"This cluster isn't archived until you set spec.allowTakeoverFrom: {archive_owner} in its Archive or, if"
+            " the bucket or its root key is lost, create that Archive again with a new bucket"
+        )
+    sentences.append("Afterwards, remove spec.restoreFrom to end this warning")
+    return PreviousPrimary(state=PreviousPrimaryState.MAY_BE_OPEN, message=". ".join(sentences))
 
 
 def doubt_previous_primary(status: RestoreStatus, why: str) -> RestoreStatus:

@@ -51,9 +51,14 @@ def cancel_own_switchover(handover: Handover, record: StandbyRecord) -> Handover
     )
 
 
+def name_successor(record: StandbyRecord, successor: str) -> str:
+    """The words for the Kafka cluster that has replaced a standby's primary."""
+    return "a clone of this cluster" if successor == record.kafka_id else f"Kafka cluster {successor}"
+
+
 def explain_replacement(record: StandbyRecord, successor: str) -> str:
     """The message of a standby whose primary the Kafka cluster ``successor`` has replaced."""
-    who = "a clone of this cluster" if successor == record.kafka_id else f"Kafka cluster {successor}"
+    who = name_successor(record, successor)
     return (
         f"{who} has replaced Kafka cluster {record.primary_kafka_id} as the archive's primary, so this standby receives"
         " no more records or erasures, and can't be promoted. If you need its records, remove spec.restoreFrom to open"

@@ -3,6 +3,7 @@
 import json
 
 from sluice.plan.approval import APPROVED_BY
+from tests.unit.engine.archive.archives import put_pod
 from tests.unit.engine.restore.restores import advance, read_restore
 from tests.unit.engine.standby.standbys import close_primary, promote, read_standby, start_standby
 from tests.unit.engine.world import CLUSTER
@@ -23,3 +24,9 @@ def approve(world, user):
     given = json.loads(world.resource(CLUSTER).annotations.get(APPROVED_BY, "[]"))
     given.append({"user": user, "planHash": read_restore(world)["planHash"], "at": "2026-11-24T00:00:00Z"})
     world.merge(CLUSTER, {"metadata": {"annotations": {APPROVED_BY: json.dumps(given)}}})
+
+
+def keep_pods_from_starting(world):
+    """The registry was in the lost region. Tests of this also have to keep `advance` from running the workers."""
+    for job in world.kubernetes.peek_all("Job"):
+        put_pod(world, job, "Pending", {"waiting": {"reason": "ImagePullBackOff"}})

@@ -42,6 +42,11 @@ from tests.unit.engine.standby.standbys import (
 )
 from tests.unit.engine.world import CLUSTER, KilledError
 
+FAILOVER_WAITS = (
+    f'{WAITS}. To fail over without waiting for that topic, add "topics/people" to spec.restoreFrom.allowMissing. A'
+    " topic that you give up keeps its erased key. You then have to repeat the Erasure for this cluster"
+)
+
 
 @pytest.mark.parametrize("lag", [{}, {"min.compaction.lag.ms": "86400000"}])
 @story
@@ -54,7 +59,7 @@ async def test_the_standby_compacts_the_topic_and_does_not_fill_it_again(world, 
     assert (standby["state"], standby["switchoverBlockers"], standby["failoverBlockers"]) == (
         "Following",
         [WAITS],
-        [WAITS],
+        [FAILOVER_WAITS],
     )
     await let_kafka_clean(world)
     assert (read_values(world), world.deleted_topics) == ([(b"bob", b"kept")], [])
@@ -113,7 +118,7 @@ async def test_a_follower_that_does_not_compact_causes_a_refill(world):
     log.stop_compaction(next(node for node in log.replicas if node != log.leader))
     await erase(world)
     await let_kafka_clean(world)
-    assert (read_values(world), read_standby(world)["failoverBlockers"]) == ([(b"bob", b"kept")], [WAITS])
+    assert (read_values(world), read_standby(world)["failoverBlockers"]) == ([(b"bob", b"kept")], [FAILOVER_WAITS])
     await let_kafka_clean(world, 5)
     assert read_lowered(world) == LOWERED.keys() - {"max.compaction.lag.ms"}, "the rolling has ended"
     await pass_time(world, 900)
@@ -133,7 +138,7 @@ async def test_a_follower_that_compacts_later_than_its_leader_causes_no_refill(w
     await advance(world, 3)
     await pass_time(world, 60)
     await let_kafka_clean(world, 3)
-    assert (read_values(world), read_standby(world)["failoverBlockers"]) == ([(b"bob", b"kept")], [WAITS])
+    assert (read_values(world), read_standby(world)["failoverBlockers"]) == ([(b"bob", b"kept")], [FAILOVER_WAITS])
     log.uncompacted.clear()
     await advance(world, 2)
     assert (world.deleted_topics, "failoverBlockers" in read_standby(world)) == ([], False)

@@ -1,11 +1,28 @@
 """A failover beside an open transaction appends the committed records behind it, and moves no group back."""
 
+import re
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from sluice.api.standby import PromotionMode
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+from sluice.plan.replay.progress import CommittedPosition
+from sluice.plan.standby.handover import PromotionRequest
+from sluice.plan.standby.record import ApprovedPromotion
+from sluice.plan.standby.tail import watch_tail
+from tests.simulation.kubernetes.errors import ApiError
 from tests.unit.engine.archive.archives import open_bucket
-from tests.unit.engine.restore.restores import advance, read_restore, read_unconsumed, restart_operator, story
+from tests.unit.engine.restore.restores import (
+    advance,
+    pass_time,
+    read_restore,
+    read_unconsumed,
+    restart_operator,
+    story,
+)
 from tests.unit.engine.standby.click_counter import (
     CHANGELOG,
     archive_without_point,
@@ -16,6 +33,7 @@ from tests.unit.engine.standby.click_counter import (
     read_values,
     start_counting_standby,
 )
+from tests.unit.engine.standby.promotions import keep_pods_from_starting
 from tests.unit.engine.standby.standbys import (
     archive_primary,
     change_restore_from,
@@ -106,14 +124,108 @@ async def test_a_switchover_that_replaces_the_failover_does_not_close_the_primar
 
 
 @story
-async def test_a_failover_whose_workers_cannot_run_says_how_to_finish_without_the_tail(world):
+async def test_a_failover_gives_up_a_tail_after_two_minutes_without_progress_and_no_group_skips_input(world):
+    await count_behind_a_transaction(world)
+    promote(world, "Failover")
+    await advance(world, 2, workers=False)
+    keep_pods_from_starting(world)
+    await pass_time(world, 100)
+
+    waiting = await advance(world, 1, workers=False)
+
+    assert f"haven't reached topics {CHANGELOG}, orders yet" in waiting["message"]
+    assert "ImagePullBackOff" in waiting["message"]
+    assert world.condition(CLUSTER) == ("False", "Promoting")
+    await pass_time(world, 20)
+    result = await advance(world, 1, workers=False)
+    assert (result["phase"], result["standby"]["incomplete"]) == ("Completed", [CHANGELOG, "orders"])
+    assert "gave up the records behind an open transaction" in result["warnings"][0]
+    assert finish_counting(world.kafka) == 4
+    assert (await read_handover(world)).incomplete == (CHANGELOG, "orders")
+
+
+@story
+async def test_a_failover_gives_up_a_tail_whose_workers_kubernetes_rejects(world):
+    await count_behind_a_transaction(world)
+    (job,) = world.find_keys("Job")
+    promote(world, "Failover")
+    await advance(world, 1, workers=False)
+
+    def reject_job(request):
+        if request.key == job and request.verb != "delete":
+            raise ApiError(403, "Forbidden", "exceeded quota")
+
+    world.kubernetes.before_write = reject_job
+    assert "exceeded quota" in (await advance(world, 1, workers=False))["message"]
+    await pass_time(world, 120)
+
+    assert (await advance(world, 1, workers=False))["standby"]["incomplete"] == [CHANGELOG, "orders"]
+
+
+@story
+async def test_an_opening_gives_up_a_tail_too(world):
+    await count_behind_a_transaction(world)
+    world.merge(CLUSTER, {"spec": {"restoreFrom": None}})
+    await advance(world, 3, workers=False)
+    await pass_time(world, 120)
+
+    result = await advance(world, 1, workers=False)
+
+    assert (result["phase"], finish_counting(world.kafka)) == ("Abandoned", 4)
+    assert f"In topics {CHANGELOG}, orders, earlier records may be missing" in result["message"]
+
+
+@story
+async def test_a_changed_request_gives_the_tail_its_two_minutes_again(world):
+    await count_behind_a_transaction(world)
+    promote(world, "Failover")
+    await advance(world, 2, workers=False)
+    await pass_time(world, 600)
+
+    promote(world, "Failover", reason="INC-2")
+
+    assert (await advance(world))["phase"] == "Completed"
+    check_result(world)
+
+
+def test_any_progress_of_the_workers_starts_the_two_minutes_again():
+    request = PromotionRequest("plan", PromotionMode.FAILOVER, "west", "ns/west", 0)
+    promotion = ApprovedPromotion(request, None, 5, last_commit=5, tail_commit=5)
+    start = datetime(2026, 1, 1, tzinfo=UTC)
+    later = start + timedelta(minutes=2)
+
+    def is_overdue(offset, commit):
+        place = TopicPartition("orders", 0)
+        before = watch_tail(None, promotion, {place: CommittedPosition(7, note=RestoreNote(commit=4))}, start)
+        after = {place: CommittedPosition(offset, note=RestoreNote(commit=commit))}
+        return watch_tail(before, promotion, after, later).is_overdue(later)
+
+    assert [is_overdue(7, 4), is_overdue(8, 4), is_overdue(7, 5)] == [True, False, False]
+
+
+@story
+async def test_a_leaderless_partition_offers_the_entry_of_its_own_topic_and_not_that_of_a_topic_with_a_tail(world):
+    world.kafka.create_topic("mails", 1)
+    await count_behind_a_transaction(world)
+    promote(world, "Failover")
+    await advance(world, 1, workers=False)
+    world.kafka.offline.add(("mails", 0))
+
+    message = (await advance(world, 1, workers=False))["message"]
+
+    assert re.findall(r'"topics/[^"]*"', message) == ['"topics/mails"']
+    change_restore_from(world, allowMissing=["topics/mails"])
+    assert (await advance(world))["standby"]["incomplete"] == ["mails"]
+    assert read_values(world.kafka, "orders", 1)[-1] == "behind"
+
+
+@story
+async def test_the_entries_for_single_topics_give_up_a_tail_without_waiting(world):
     primary, _ = await count_behind_a_transaction(world)
     primary.commit("billing", {("orders", 1): 4})
     await follow(world)
     promote(world, "Failover")
-    message = (await advance(world, 2, workers=False))["message"]
-    assert CHANGELOG in message
-    assert '"topics/<name>"' in message
+    await advance(world, 2, workers=False)
 
     change_restore_from(world, allowMissing=[f"topics/{CHANGELOG}", "topics/orders"])
 

@@ -259,7 +259,7 @@ async def test_without_its_archive_a_standby_still_needs_the_primarys_approvals_
     result = await advance(world, 1, workers=False)
 
     assert result["phase"] == "Abandoned"
-    assert "repeat recent Erasures" in result["warnings"][-1]
+    assert "Repeat recent Erasures" in result["warnings"][-1]
     assert "GlassBroken" in world.facts
     check_copy(world)
 

@@ -273,7 +273,7 @@ async def test_a_failover_waits_for_a_fill_unless_the_topic_is_given_up(world):
     await archive_primary(world)
     await run_workers(world)
     promote(world, "Failover")
-    assert 'add "topics/<name>"' in (await advance(world, 2, workers=False))["message"]
+    assert 'add "topics/huge"' in (await advance(world, 2, workers=False))["message"]
     change_restore_from(world, allowMissing=["topics/huge"])
     assert "In topic huge, earlier records may be missing too" in (await advance(world, workers=False))["message"]
     assert (await read_handover(world)).copied[find_topic_id(world.primary, "huge")] == {0: 0}
