@@ -14,6 +14,11 @@ from sluice.plan.standby.refill_obstacles import NO_WORKERS
 from sluice.plan.workers.pods import worker_state_in
 
 
+def is_about_to_open(step: StandbyPass) -> bool:
+    """Whether a failover or an opening is requested, or the standby has taken over and only waits for an Erasure."""
+    return step.is_failing_over or step.current.is_opening or step.record.has_late_erasure
+
+
 async def limit_refills_in_failover(
     step: StandbyPass, workers: StandbyWorkers, findings: RefillFindings
 ) -> RefillFindings:
@@ -21,7 +26,7 @@ async def limit_refills_in_failover(
 
     A refill needs new pods, and a disaster may have taken their image or their Kubernetes nodes away.
     """
-    if not (step.is_failing_over or step.current.is_opening or step.record.has_late_erasure):
+    if not is_about_to_open(step):
         step.known.checks.has_replaced_workers = False
         return findings
     if not findings.verified:

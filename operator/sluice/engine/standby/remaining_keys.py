@@ -12,7 +12,7 @@ from sluice.engine.restore.targets import raise_first_error
 from sluice.engine.runtime.erasure_hmac import read_hmac_key
 from sluice.journal.remaining_keys import RemainingKeyRecords
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.erasure.compaction_settings import LOWERED
 from sluice.plan.standby.key_removal import find_erased_topics
@@ -24,6 +24,7 @@ from sluice.plan.standby.remaining_keys import (
     list_remaining_keys,
     list_unnoted_keys,
 )
+from sluice.plan.text import join_some, name_items
 
 
 async def list_topics_with_erased_keys(
@@ -49,9 +50,9 @@ async def report_remaining_keys(
     remaining = await select_existing_keys(current.admin, list_remaining_keys(topics))
     if not remaining:
         return result
-    await _end_compaction(current, [record.topics[name] for name in {key.topic for key in remaining}])
+    warnings = await _end_compaction(current, [record.topics[name] for name in {key.topic for key in remaining}])
     await RemainingKeyRecords(current.admin, current.context.fence).add(remaining)
-    return add_remaining_keys(result, remaining)
+    return add_remaining_keys(result, remaining, warnings)
 
 
 async def select_existing_keys(admin: KafkaAdmin, keys: Sequence[RemainingKey]) -> list[RemainingKey]:
@@ -69,12 +70,19 @@ def recall_remaining_keys(cluster: Cluster) -> list[Condition]:
     return [condition for condition in cluster.status.conditions if condition.type == ConditionType.ERASURES_COMPLETE]
 
 
-async def _end_compaction(current: RestorePass, topics: Sequence[StandbyTopic]) -> None:
-    """Put back the topics' own values of the settings that were lowered to compact a key away."""
+async def _end_compaction(current: RestorePass, topics: Sequence[StandbyTopic]) -> list[str]:
+    """Put back the settings that were lowered to compact a key away. A rejection is returned as a warning."""
     present = await current.admin.describe_topic_configs({topic.name: list(LOWERED) for topic in topics})
     changes: dict[str, dict[str, str | None]] = {}
     for topic in topics:
         for name, setting in present.get(topic.name, {}).items():
             if setting.overridden and setting.value != topic.config.get(name):
                 changes.setdefault(topic.name, {})[name] = topic.config.get(name)
-    raise_first_error(await current.admin.alter_topic_configs(changes))
+    try:
+        raise_first_error(await current.admin.alter_topic_configs(changes))
+    except KafkaRefusedError as error:
+        return [
+            f"Sluice couldn't undo the changes of {join_some(list(LOWERED))} that it made to remove an erased key, so"
+            f" check these settings of {name_items('topic', sorted(changes))}: {error.message}"
+        ]
+    return []

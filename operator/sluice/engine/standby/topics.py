@@ -18,7 +18,7 @@ from sluice.engine.restore.step import JOURNAL, block_restore
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.engine.standby.archive_selection import check_archive_selection
-from sluice.engine.standby.failover_refills import limit_refills_in_failover
+from sluice.engine.standby.failover_refills import is_about_to_open, limit_refills_in_failover
 from sluice.engine.standby.fill_ranges import find_state_fill_ends, read_needed_starts
 from sluice.engine.standby.key_removal import remove_erased_keys
 from sluice.engine.standby.lost_records import announce_deletions, note_primary_losses
@@ -252,8 +252,12 @@ async def _remove_topics(
 ) -> None:
     """Delete the topics that can safely be removed or filled again, and take them out of the standby's record."""
     removals = await _list_removals(step, newest, wanted, found)
-    safe = await _select_safe_removals(step, workers, newest, wanted, removals)
     kept_copies = {name for name in removals if is_kept_for_loss(step.record.topics[name], found.get(name))}
+    if is_about_to_open(step):  # the failover may be for the sake of these copies
+        _report_blocked_refills(step, removals, dict.fromkeys(kept_copies, refill_obstacles.LOST_ON_PRIMARY))
+        removals = {name: removal for name, removal in removals.items() if name not in kept_copies}
+        kept_copies = set()
+    safe = await _select_safe_removals(step, workers, newest, wanted, removals)
     safe -= announce_deletions(step, kept_copies)
     # The audit log also has the standby's own entries. It is copied again instead, and its readers drop duplicates.
     deleting = {name: step.record.topics[name].target_id for name in safe if name != audit.TOPIC}

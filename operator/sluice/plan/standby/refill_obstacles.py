@@ -12,6 +12,7 @@ _HOW_TO_REPAIR: Final = "To have the archive repaired, run kubectl sluice archiv
 INCOMPLETE: Final = f"the archive is missing some of its records. {_HOW_TO_REPAIR}"
 NOT_ARCHIVED: Final = "the archive's newest restore point doesn't include it"
 OTHER_RECORDS: Final = "it contains records that a client wrote to the standby"
+LOST_ON_PRIMARY: Final = "it contains records that the primary has lost"
 NO_WORKERS: Final = "no worker is running that could show that the refill would finish before the cluster opens"
 
 

@@ -100,13 +100,15 @@ def _describe_erasure(key: RemainingKey) -> str:
     return f"plan {key.fingerprint.plan_hash} of {key.topic} (noticed at {key.fingerprint.noticed})"
 
 
-def add_remaining_keys(result: RestoreStatus, remaining: Sequence[RemainingKey]) -> RestoreStatus:
-    """The ``result`` of a standby that opens with these keys, whose topics count as incomplete."""
+def add_remaining_keys(
+    result: RestoreStatus, remaining: Sequence[RemainingKey], warnings: Sequence[str]
+) -> RestoreStatus:
+    """The ``result`` of a standby that opens with these keys, whose topics count as incomplete, and more warnings."""
     message = describe_remaining_keys(remaining)
     incomplete = {key.topic for key in remaining}
     if result.standby is not None:
         incomplete.update(result.standby.incomplete or ())
     result = update_standby(result, incomplete=sorted(incomplete)[:MOST_LISTED])
     return result.model_copy(
-        update={"message": f"{result.message}. Also, {message}", "warnings": [*result.warnings, message]}
+        update={"message": f"{result.message}. Also, {message}", "warnings": [*result.warnings, message, *warnings]}
     )

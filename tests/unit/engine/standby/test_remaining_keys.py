@@ -2,16 +2,21 @@
 
 from contextlib import suppress
 from dataclasses import replace
+from datetime import UTC, datetime
 from unittest.mock import patch
 
 import pytest
 
 from sluice.api.objects import Key
+from sluice.archive.erased_keys import erase_key
 from sluice.archive.handovers import HandoverChains
 from sluice.engine.erasure.reconciler import ErasureReconciler
 from sluice.engine.runtime.erasure_hmac import HMAC_SECRET
 from sluice.engine.standby import ending
 from sluice.journal.standby_record import StandbyRecords
+from sluice.plan.archive.commits import PartitionId
+from sluice.plan.standby.record import StandbyTopic
+from sluice.plan.standby.remaining_keys import add_fingerprints, find_repeated_keys, list_remaining_keys
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
     advance,
@@ -105,17 +110,21 @@ async def test_a_topic_that_is_given_up_opens_with_its_records_and_the_result_sa
     assert world.condition(CLUSTER) == ("True", "Ready")
 
 
+@pytest.mark.parametrize("is_rejected", [False, True])
 @story
-async def test_a_topic_that_is_given_up_during_its_compaction_gets_its_own_settings_back(world):
+async def test_a_topic_that_is_given_up_during_its_compaction_gets_its_own_settings_back(world, is_rejected):
     own = COMPACTED | {"min.compaction.lag.ms": "86400000"}
     await copy_people(world, own)
     await erase(world)
     await advance(world, 3)
     assert "max.compaction.lag.ms" in read_lowered(world)
+    if is_rejected:
+        world.kafka.protected_settings.add("min.compaction.lag.ms")
     give_up_people(world)
     promote(world, "Failover")
     assert (await advance(world))["phase"] == "Completed"
-    assert world.kafka.topics["people"].config == own
+    assert (world.kafka.topics["people"].config != own) == is_rejected
+    assert ("check these settings of topic people" in str(read_restore(world)["warnings"])) == is_rejected
 
 
 @story
@@ -348,3 +357,35 @@ async def test_a_failover_keeps_a_topic_with_an_erased_key_that_a_residency_forb
     promote(world, "Failover")
     assert (await advance_with_pods(world))["phase"] == "Completed"
     assert (read_values(world), bool(read_condition(world))) == (EVERYBODY, True)
+
+
+@story
+async def test_a_failover_keeps_a_copy_with_an_erased_key_whose_records_the_primary_has_lost(world):
+    await copy_people(world, {})
+    await hide(world)
+    world.primary.topics["people"].partitions[0].elect_unclean(0)
+    await archive_primary(world)
+    promote(world, "Failover")
+    assert "because it contains records that the primary has lost" in (await advance_with_pods(world, 5))["message"]
+    give_up_people(world)
+    assert (await advance(world))["phase"] == "Completed"
+    assert (read_values(world), bool(read_condition(world))) == (EVERYBODY, True)
+
+
+@story
+async def test_a_failover_without_any_worker_explains_why_it_fills_no_topic_again(world):
+    await copy_people(world, {})
+    world.kafka.delete_group(next(name for name in world.kafka.groups if name.startswith("sluice-restore")))
+    promote(world, "Failover")
+    assert "Sluice keeps the copy instead, because no worker is running" in (await advance(world, 3))["message"]
+    assert (read_values(world), world.deleted_topics) == (EVERYBODY, [])
+
+
+@pytest.mark.parametrize(("any_id", "left"), [(False, 2), (True, 1)])
+def test_only_an_erasure_under_any_schema_id_covers_the_other_forms_of_a_key(any_id, left):
+    ends = {PartitionId("source", 0): 1}
+    forms = [b"\0\0\0\0\1ann", b"\0\0\0\0\2ann"]
+    erased = [*(erase_key("first", form, ends) for form in forms), erase_key("second", b"bob", ends)]
+    topic = StandbyTopic("people", "source", "target", 1, {}, 0, is_journal=False)
+    remaining = list_remaining_keys([add_fingerprints(topic, erased, b"secret", datetime.fromtimestamp(0, UTC))])
+    assert len(remaining) - len(find_repeated_keys(remaining, forms[:1], b"secret", any_id=any_id)) == left
