@@ -120,6 +120,7 @@ NOT_FROM_KAFKA: Final = {
     "sluice_roll_progress_timestamp_seconds",
     "sluice_standby_complete_until_timestamp_seconds",
     "sluice_standby_filling",
+    "sluice_standby_lost_on_primary",
     "sluice_standby_previous_primary_open",
 }
 """Metrics of the operator itself, and copies of what objects in Kubernetes say."""

@@ -24,8 +24,9 @@ GAP_CAUSES: Final = {
     GapCause.REPLACED: "Kafka lost them in an unclean leader election",
 }
 _REPLACED_ON_STANDBYS: Final = (
-    ". Restore points from before an unclean election still contain the lost records. If this cluster has a standby, it"
-    " keeps its copy of such a partition and adds no new records to it, so run kubectl sluice standby show there"
+    ". Restore points from before an unclean election contain the lost records up to their time. A standby adds no new"
+    " records to its copy of such a partition until you fail over or accept the loss, so run kubectl sluice"
+    " standby show for each standby"
 )
 
 

@@ -1664,7 +1664,8 @@ spec:
         summary: Archive {{ $labels.namespace }}/{{ $labels.name }} may be missing records ({{ $labels.reason }})
         description: The Archive is leaving out some topics, has been copying a new topic for six hours, has missed some offsets,
           has failed a verification, or has lost objects for which Erasures are waiting. See the Archive's {{ $labels.type
-          }} condition for details.
+          }} condition for details. If Kafka has lost records in an unclean election, a standby adds no new records to its
+          copy of that partition until you fail over or accept the loss.
         runbook_url: https://docs.example/runbooks/SluiceArchiveIncomplete.md
     - alert: SluiceArchiveKeyRotated
       expr: 'time() - max by (namespace, name) (sluice_archive_key_rotation_timestamp_seconds) < 86400
@@ -1738,6 +1739,19 @@ spec:
         description: The standby is copying at least one topic from its start. Until it has finished, a switchover can't start,
           and a failover has to wait. Run kubectl sluice standby show to list the topics.
         runbook_url: https://docs.example/runbooks/SluiceStandbyFilling.md
+    - alert: SluicePrimaryLostRecords
+      expr: 'max by (namespace, cluster) (sluice_standby_lost_on_primary) == 1
+
+        '
+      for: 1m
+      labels:
+        severity: critical
+      annotations:
+        summary: The primary of standby {{ $labels.namespace }}/{{ $labels.cluster }} has lost records
+        description: The standby keeps its copy of the affected partitions, which contains the lost records but gets no new
+          ones. Decide whether to fail over to that copy, or to accept the loss. Run kubectl sluice standby show for the partitions
+          and for both choices.
+        runbook_url: https://docs.example/runbooks/SluicePrimaryLostRecords.md
     - alert: SluicePreviousPrimaryOpen
       expr: 'max by (namespace, cluster) (sluice_standby_previous_primary_open) == 1
 

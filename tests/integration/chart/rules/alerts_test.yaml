@@ -486,6 +486,34 @@ tests:
         exp_samples:
           - labels: '{name="restored"}'
             value: 1
+  - name: 'a standby keeps records that its primary has lost, until the loss is accepted'
+    interval: 1m
+    input_series:
+      - series: 'sluice_standby_lost_on_primary{namespace="demo",cluster="west"}'
+        values: '0x5 1x10 0x10'
+      - series: 'sluice_standby_lost_on_primary{namespace="demo",cluster="well"}'
+        values: '0x27'
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="SluicePrimaryLostRecords", alertstate="firing"})
+        eval_time: 5m
+      - expr: count by (cluster) (ALERTS{alertname="SluicePrimaryLostRecords", alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - labels: '{cluster="west"}'
+            value: 1
+      - expr: count by (cluster) (ALERTS{alertname="SluicePrimaryLostRecords", alertstate="firing"})
+        eval_time: 20m
+  - name: 'the archive of a primary that has lost records reports a new gap'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="east",type="WithoutGaps",status="False",reason="RecordsMissed"}'
+        values: '1x30'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceArchiveIncomplete", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{name="east"}'
+            value: 1
   - name: 'a previous primary is not closed'
     interval: 1m
     input_series:
