@@ -143,8 +143,8 @@ class Partition:
         self.batches = [batch for batch in self.batches if batch.last < end]
         self.aborted = [one for one in self.aborted if one.marker < end]
         self.epoch_starts = {epoch: start for epoch, start in self.epoch_starts.items() if start < end}
-        self.segment_starts = [start for start in self.segment_starts if start <= end]
-        self.end, self.compacted_to = end, min(self.compacted_to, end)
+        self.segment_starts = [start for start in self.segment_starts if start <= end] or [end]
+        self.start, self.end, self.compacted_to = min(self.start, end), end, min(self.compacted_to, end)
         self.leader_epoch += 1
         self.epoch_starts[self.leader_epoch] = end
 

@@ -47,6 +47,7 @@ class ApplicationSites(Sites):
 
     first_kinds = (("external", "external"),)
     broker_counts = (1, 3, 3)
+    may_use_vault = False
 
     def prepare(self):
         super().prepare()

@@ -35,6 +35,7 @@ class MovingSites(Sites):
 
     first_kinds = (("external", "managed"),)
     broker_counts = (1,)
+    may_use_vault = False
 
     def add_new_cluster(self):
         """Returns its `Site`, in which nothing is applied yet."""

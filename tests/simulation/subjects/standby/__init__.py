@@ -7,8 +7,11 @@
 ``following.py``   the promises of a standby that follows
 ``changes.py``     topics, settings, holds, Erasures, revocations, and days in which records expire
 ``damage.py``      lost records, deleted topics and other accidents in the standby's own Kafka cluster
+``losses.py``      records and committed offsets that the primary loses, and what the user does then
+``kept_copies.py`` the promise that such a loss removes nothing from the standby
 ``outages.py``     killed operators and workers, and outages of the bucket, of brokers and of a region
 ``promotions.py``  switchovers, cancellations, failovers, and the way back
+``emergencies.py`` failovers with ``openNow`` against any mix of obstacles, and tails that make no progress
 ``stranded.py``    the previous primary after a failover
 ``guarantees.py``  the promises that apply to all clusters at all times
 ``visitors.py``    rehearsals on copies of the bucket, restores for staging, and further standbys
@@ -26,9 +29,12 @@ from tests.simulation.subjects.standby.changes import PrimaryChanges
 from tests.simulation.subjects.standby.clients import MovingClients
 from tests.simulation.subjects.standby.clones import StandbyClones
 from tests.simulation.subjects.standby.damage import StandbyDamage
+from tests.simulation.subjects.standby.emergencies import StandbyEmergencies
 from tests.simulation.subjects.standby.following import Following
 from tests.simulation.subjects.standby.guarantees import StandbyGuarantees
+from tests.simulation.subjects.standby.kept_copies import KeptCopies
 from tests.simulation.subjects.standby.last_copies import StandbyCopies
+from tests.simulation.subjects.standby.losses import PrimaryLosses
 from tests.simulation.subjects.standby.obstacles import PromotionObstacles
 from tests.simulation.subjects.standby.outages import SiteOutages
 from tests.simulation.subjects.standby.promotions import Promotions
@@ -43,8 +49,11 @@ STANDBY = (
     PrimaryChanges,
     StandbyDamage,
     StandbyGuarantees,
+    KeptCopies,
     Following,
     Promotions,
+    PrimaryLosses,
+    StandbyEmergencies,
     VisitingClusters,
     PromotionObstacles,
     StandbyRequests,

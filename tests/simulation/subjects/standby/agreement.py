@@ -1,5 +1,7 @@
 """Entries of the agreement that are damaged, or that arrive late. The checks know only the objects' names."""
 
+from contextlib import contextmanager
+
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
@@ -70,6 +72,14 @@ class AgreementFaults(Subject):
         simulation.guarantees.await_statuses()
         sites.await_ready(sites.primary, CLUSTER, ARCHIVE)
         simulation.following.catch_up(then=0)
+
+    @contextmanager
+    def damage_for_a_while(self):
+        """The user puts a copy of the newest entry back afterwards."""
+        bucket, name = self._sites.standby.bucket, self._list_entries()[-1]
+        bucket.damage(name)
+        yield
+        bucket.damage(name)  # this changes the same bit back
 
     def _list_entries(self):
         """Those of the newest archive generation, in their order."""

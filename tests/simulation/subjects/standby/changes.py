@@ -120,9 +120,17 @@ class PrimaryChanges(Subject):
 
     @action(2, when=_exists, name=_NAMES)
     def erase(self, name):
-        site, clients = self._heal_primary(), self.simulation.clients
-        clients.end_transaction()
-        key, customer = Key("Erasure", CLUSTER.namespace, f"request-{next(self._numbers)}"), clients.retire_key()
+        self._erase_key(name, self.simulation.clients.retire_key())
+
+    def repeat_erasure(self, name, key):
+        if name == self.held:
+            self.release(then=0)
+        self._erase_key(name, key.decode())
+
+    def _erase_key(self, name, customer):
+        site = self._heal_primary()
+        self.simulation.clients.end_transaction()
+        key = Key("Erasure", CLUSTER.namespace, f"request-{next(self._numbers)}")
         site.put_secret(key.name, {"key": customer}, type="sluice.dev/erasure-key")
         spec = {"clusterRef": CLUSTER_REF, "topic": name, "secretName": key.name, "allowEarlyCompaction": True}
         self.erased.add((name, customer.encode()))

@@ -6,12 +6,14 @@ Each method whose name starts with ``find`` yields pairs of a broken promise and
 import math
 from itertools import pairwise
 
-from tests.simulation.subjects.archives.model import list_values_between, read_content
+from tests.simulation.subjects.archives.model import read_content
 from tests.simulation.subjects.standby.clients import GROUPS
 
 _ONCE = "a standby has only committed records, unchanged, once and in order"
 _REPORTED = "a failover has all that was archived, or lists the topic as incomplete"
 _SAME_RECORD = "a group continues at the record where it committed"
+POINT_SECONDS = 12
+"""A restore point may contain offsets of groups that were read so long before its time."""
 _POLICY, _RETENTION = "cleanup.policy", "retention.ms"
 _OWN_SETTINGS = (_POLICY, "retention.", "message.timestamp.", "max.message.bytes")
 """The settings in which a standby differs until its promotion."""
@@ -19,6 +21,12 @@ _OWN_SETTINGS = (_POLICY, "retention.", "message.timestamp.", "max.message.bytes
 
 def is_present(written):
     return written.removed == written.lost == math.inf
+
+
+def _list_changes(changes, first, last=math.inf):
+    """The times and values of an offset between two times, starting with the one that it had at the first."""
+    earlier = [change for change in changes if change[0] <= first]
+    return [*earlier[-1:], *(change for change in changes if first < change[0] <= last)]
 
 
 def read_number(written):
@@ -29,8 +37,8 @@ def read_number(written):
 class PartitionComparison:
     """One partition of two `TopicHistory`. ``copies`` has the standby's `WrittenRecord` for each of the primary's."""
 
-    def __init__(self, source, target, index, erased, *, may_have_tail):
-        self._source, self._target, self._index = source, target, index
+    def __init__(self, source, target, index, erased, group_losses, *, may_have_tail):
+        self._source, self._target, self._index, self._group_losses = source, target, index, group_losses
         self._erased = {key for name, key in erased if name == source.name}
         self.place, self._name = (source.name, index), f"{source.name}-{index}"
         self._originals = source.list_committed(index)
@@ -83,10 +91,14 @@ class PartitionComparison:
             if is_present(copy) and original.lost < math.inf:
                 yield "a standby drops records that the primary has replaced", f"{self._name} has {original}"
 
+    def list_erased_keys(self, hidden):
+        """The topic's name with each of the ``hidden`` keys of which the standby has a value."""
+        values = [copy for copy in self.copies.values() if is_present(copy) and copy.record.value is not None]
+        return {(self._source.name, copy.record.key) for copy in values}.intersection(hidden)
+
     def find_erased(self, hidden):
-        for copy in filter(is_present, self.copies.values()):
-            if (self._source.name, copy.record.key) in hidden and copy.record.value is not None:
-                yield "an erased key leaves the standby", f"{self._name} has {copy}"
+        for _, key in sorted(self.list_erased_keys(hidden)):
+            yield "an erased key leaves the standby", f"{self._name} has a value of {key}"
 
     def find_surplus(self):
         """A topic that is no longer compacted may get records back from the archive that its cleaner had removed."""
@@ -96,11 +108,61 @@ class PartitionComparison:
             if is_present(copy) and not is_present(original) and not is_excused:
                 yield "a standby is no larger than its primary", f"{self._name} has {original} ({original.cause})"
 
-    def find_wrong_offsets(self, since):
+    def list_lost_copies(self):
+        """The standby's records that the primary has lost."""
+        return [copy for original, copy in self.copies.items() if is_present(copy) and original.lost < original.removed]
+
+    def list_moved_groups(self, since, excused, *, is_exact):
+        """The groups that would skip a record of a copy that has stopped, or with ``is_exact`` also repeat one.
+
+        A group hasn't read a record if it committed a higher offset only after the primary had lost that record.
+        """
+        if not self._has_target() or self._target.has_lost_records:
+            return []
+        copies = {one: copy for one, copy in self.copies.items() if is_present(copy) and one.removed == math.inf}
+        is_new = self._target.topic.created > since
+        moved = []
+        for group in (one for one in GROUPS if (one, *self.place) not in excused):
+            commits = self._list_commits(group, since - POINT_SECONDS)
+            _, after = self._target.offsets[group, self._index][-1]
+            if after is None:
+                is_right = is_new or any(offset is None for _, offset in commits)
+            else:
+                ahead = {one for one, copy in copies.items() if copy.record.offset >= after}
+                unread = [
+                    {one for one in copies if one.record.offset >= offset or one.lost < time}
+                    for time, offset in commits
+                    if offset is not None
+                ]
+                is_right = any(one == ahead if is_exact and not is_new else one <= ahead for one in unread)
+            if not is_right:
+                offsets = [(one.record.offset, copy.record.offset) for one, copy in copies.items()]
+                moved.append(f"{group} in {self._name}: {commits} became {after}; {offsets=}")
+        return moved
+
+    def _has_target(self):
+        return self._target is not None and self._index < len(self._target.topic.partitions)
+
+    def _list_commits(self, group, since, *, keeps_lost_groups=True):
+        """The times and offsets that a group may have on the standby, which include those from before it vanished."""
+        changes, now = self._source.offsets[group, self._index], self._source.topic.kafka.now()
+        commits = _list_changes(changes, since)
+        for loss in reversed(self._group_losses) if keeps_lost_groups else ():
+            vanished = (loss.time, None)
+            if vanished in commits and loss.may_be_kept(group, since):
+                earlier = _list_changes(changes, loss.since - POINT_SECONDS, loss.time)
+                earlier.remove(vanished)
+                if self._target.topic.created <= loss.since and loss.must_be_kept(group, earlier[0][0], now):
+                    commits.remove(vanished)
+                commits += earlier
+        return commits
+
+    def find_wrong_offsets(self, since, *, keeps_lost_groups=True):
         """Each group must be where it was on the primary at some time from ``since`` on."""
-        if self._target and self._index < len(self._target.topic.partitions):
+        if self._has_target():
             for group in GROUPS:
-                candidates = list_values_between(self._source.offsets[group, self._index], since, math.inf)
+                commits = self._list_commits(group, since, keeps_lost_groups=keeps_lost_groups)
+                candidates = [offset for _, offset in commits]
                 _, after = self._target.offsets[group, self._index][-1]
                 if not any(self._is_translation(before, after) for before in candidates):
                     offsets = [(one.record.offset, copy.record.offset) for one, copy in self.copies.items()]
@@ -145,11 +207,11 @@ class ClusterComparison:
         self._targets = {self._identify_source(target): target for target in targets}
         self._sources = [history.find(primary.kafka, name) for name in primary.list_topics()]
         self.partitions, self.outdated = [], []
-        may_have_tail = simulation.promotions.may_have_tail()
+        may_have_tail, losses = simulation.promotions.may_have_tail(), simulation.kept.group_losses
         for source in dict.fromkeys([*self._sources, *self._targets]):
             target = self._targets.get(source)
             for index in range(len(source.topic.partitions)):
-                comparison = PartitionComparison(source, target, index, erased, may_have_tail=may_have_tail)
+                comparison = PartitionComparison(source, target, index, erased, losses, may_have_tail=may_have_tail)
                 (self.partitions if source in self._sources else self.outdated).append(comparison)
 
     def list_followed_topics(self):
@@ -190,6 +252,12 @@ class ClusterComparison:
             for partition in (one for one in self.partitions if one.place[0] == source.name):
                 yield from partition.find_missing(_REPORTED, is_due)
                 yield from partition.find_wrong_offsets(offsets_since)
+
+    def find_skipping_groups(self, since, excused):
+        """This applies to incomplete topics too."""
+        for partition in self.partitions:
+            for details in partition.list_moved_groups(since, excused, is_exact=False):
+                yield "no group skips a record in a failover", details
 
     def _identify_source(self, target):
         """The primary's topic that has the target's first record, or otherwise the last one before the target."""

@@ -77,19 +77,26 @@ class Following(Subject):
 
     @action(3, always=True)
     def catch_up(self):
-        """End all faults. The standby then becomes equal to the primary, without anybody's help."""
+        """End all faults. The standby then becomes equal to the primary. The user only accepts the primary's losses."""
         simulation, sites = self.simulation, self._sites
         simulation.outages.heal()
         simulation.clients.end_transaction()
         since = simulation.now
-        if not sites.wait_patiently(lambda: not any(self._find_differences(since))):
+
+        def is_equal():
+            simulation.kept.accept_reported_losses()
+            return not any(self._find_differences(since))
+
+        if not sites.wait_patiently(is_equal):
             check, details = next(self._find_differences(since))
             simulation.violate(check, f"{details}\n# {sites.describe()}")
         self.equal_at = simulation.now
+        simulation.kept.forget()
 
     def _find_differences(self, since):
         simulation, standby = self.simulation, self._sites.standby
         status = standby.status
+        yield from simulation.kept.find_moved_groups()
         if status.get("state") != "Following" or not standby.region.is_ready(CLUSTER):
             yield "a standby follows", status.get("state")
         comparison = ClusterComparison(simulation)

@@ -2,10 +2,11 @@
 
 import math
 
+from tests.simulation.obstacles import NO_IMAGE
 from tests.simulation.subject import Subject, action
 
 SIDES = ("primary", "standby")
-PARTS = ("operator", "pods", "bucket", "responses", "broker", "kafka", "region")
+PARTS = ("operator", "pods", "new pods", "bucket", "responses", "broker", "kafka", "region")
 _BACKOFF_SECONDS = 1800
 
 
@@ -35,6 +36,8 @@ class SiteOutages(Subject):
                 site.stop_operator()
             case "pods":
                 site.stop_pods()
+            case "new pods":  # the registry is gone, and running pods continue
+                site.jobs.obstacle = NO_IMAGE
             case "bucket":
                 site.bucket.unreachable = True
             case "responses":

@@ -2,14 +2,15 @@
 
 import asyncio
 import re
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
+from sluice.api.standby import Promotion
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.standby.backups import empty_site, remove_and_revert, restore_kubernetes
 from tests.simulation.subjects.standby.clients import TRANSACTIONAL_ID
-from tests.simulation.subjects.standby.comparison import ClusterComparison
+from tests.simulation.subjects.standby.comparison import POINT_SECONDS, ClusterComparison
 from tests.simulation.subjects.standby.damage import ACCIDENTS
 from tests.simulation.subjects.standby.following import FOLLOWS, read_archived_time
 from tests.simulation.subjects.standby.guarantees import POSSIBLE, is_reported_possible, read_closing
@@ -21,7 +22,9 @@ from tests.simulation.subjects.standby.stranded import (
     reuse_copied_offsets,
 )
 
-_REASON = "INC-4711"
+HAS_OPEN_NOW = "open_now" in Promotion.model_fields
+"""The theme also runs on releases 0.4.0 and 0.5.0, which have neither this field nor a time limit for a tail."""
+REASON = "INC-4711"
 _STEPS = range(8)
 """A step is an object that an operator adds to the agreement in the bucket, or a change of the primary's ACLs."""
 _RESTORES = ("restore of etcd", "restore of objects")
@@ -38,8 +41,6 @@ _UNARCHIVED = "invoices"
 _MOST_LONG_ACTS = 2
 _STATUS_SECONDS = 60
 """A promoted cluster looks at the bucket so often."""
-_POINT_SECONDS = 12
-"""A restore point may contain offsets of groups that were read so long before its time."""
 
 
 def has_time(subject, **_):
@@ -59,13 +60,15 @@ class Promotions(Subject):
 
     Attributes:
         has_opened: whether that has happened.
+        is_unapproved: whether the request is still missing an approval or a confirmation.
         count: the promotions so far.
         mode: that of the promotion which somebody has asked for, or None.
     """
 
     name = "promotions"
-    has_opened = _is_unapproved = _has_super_user = _was_possible = _is_taken_back = False
-    _moves = frozenset()
+    has_opened = is_unapproved = _has_super_user = _was_possible = _is_taken_back = False
+    _opens_now = False
+    _moves = _unerased = frozenset()
     count = _steps_left = 0
     mode = None
     _archived_until = 0.0
@@ -83,7 +86,7 @@ class Promotions(Subject):
         side=SIDES,
         fault=(*_FAULTS, *_RESTORES),
         writes=(1, 2, 3, 5, 8, 13),
-        twist=(None, None, "approval", "super user", "command", "unarchived topic", "second standby"),
+        twist=(None, None, "approval", "super user", "command", "unarchived topic", "second standby", "openNow"),
         accident=_ACCIDENTS,
         sequel=_SEQUELS,
     )
@@ -139,11 +142,11 @@ class Promotions(Subject):
         is_power_cut=(False, True),
         sequel=_SEQUELS,
     )
-    def fail_over(self, lost, step=None, writes=None, accident=None, is_power_cut=False, sequel=None):
+    def fail_over(self, lost, step=None, writes=None, accident=None, is_power_cut=False, sequel=None, is_busy=True):
         """The primary loses something, with a ``step`` during a switchover. Its clients write while they can."""
         simulation, sites = self.simulation, self._sites
         standby, before = sites.standby, self._back_up()
-        with simulation.clients.keep_busy():
+        with simulation.clients.keep_busy() if is_busy else nullcontext():
             if step is None:
                 simulation.wait(4)
             else:
@@ -204,6 +207,28 @@ class Promotions(Subject):
         self._check_previous_primary()
         self._turn_around()
 
+    def finish_without_archive(self):
+        """The standby has opened while it couldn't use its archive. The user stops the previous primary by hand."""
+        sites, (primary, standby) = self._sites, self._sites.list_both()
+
+        def asks_for_takeover():
+            return "allowTakeoverFrom" in standby.region.get_condition(ARCHIVE).get("message", "")
+
+        sites.expect(
+            "a new primary continues its archive, or asks for a takeover",
+            lambda: standby.region.is_ready(ARCHIVE) or asks_for_takeover(),
+        )
+        self._safe_until = self.simulation.following.equal_at
+        if not asks_for_takeover():
+            self.finish()
+            return
+        self.simulation.guarantees.await_statuses()
+        self.check_open_primary_is_reported()
+        primary.stop_everything()
+        standby.region.edit(ARCHIVE, {"allowTakeoverFrom": primary.kafka.cluster_id})
+        self._await_promotion()
+        self._turn_around()
+
     # Requests
 
     def request_switchover(self, twist=None, **fields):
@@ -213,8 +238,10 @@ class Promotions(Subject):
         if primary.kind == "unclosable":
             self._stop_clients()
             fields["clientsStopped"] = True
+        if twist == "openNow" and HAS_OPEN_NOW:  # it has no effect on a switchover
+            fields["openNow"] = f"{standby.status['id']}/{REASON}"
         if twist == "approval":
-            self._is_unapproved = True
+            self.is_unapproved = True
             standby.region.edit(CLUSTER, {"replayPolicy": {"approvals": 1}})
         if twist == "unarchived topic":
             primary.kafka.create_topic(_UNARCHIVED)
@@ -231,11 +258,11 @@ class Promotions(Subject):
 
     def _leave_topic_behind(self):
         standby, entry = self._sites.standby, f"topics/{_UNARCHIVED}"
-        self._is_unapproved = True
+        self.is_unapproved = True
         self._sites.expect(
             "a switchover asks before it leaves a topic behind", lambda: entry in (standby.restore.get("missing") or ())
         )
-        self._is_unapproved = False
+        self.is_unapproved = False
         standby.region.edit(CLUSTER, {"restoreFrom": {"allowMissing": [entry]}})
 
     def _run_switchover_command(self, *flags):
@@ -248,10 +275,11 @@ class Promotions(Subject):
         elif not self.has_opened:
             self.simulation.violate("clients can use the new primary when the command ends", result.output)
 
-    def run_command(self, command, *flags):
+    def run_command(self, command, *flags, ctrl_c=120):
         self._note_request(command.capitalize())
-        arguments = (CLUSTER.name, "-n", CLUSTER.namespace, "--reason", _REASON, *flags)
-        return self._sites.standby.region.command("standby", command, *arguments, ctrl_c=120)
+        self._opens_now = "--open-now" in flags
+        arguments = (CLUSTER.name, "-n", CLUSTER.namespace, "--reason", REASON, *flags)
+        return self._sites.standby.region.command("standby", command, *arguments, ctrl_c=ctrl_c)
 
     def _stop_clients(self):
         """A user first tries it without stopping them."""
@@ -273,16 +301,19 @@ class Promotions(Subject):
         standby.region.command(*approve)  # the requester's own approval doesn't count
         self.simulation.wait(10)
         sites.expect("a promotion asks for its approvals", lambda: standby.restore["phase"] == "AwaitingApproval")
-        self._is_unapproved = False
+        self.is_unapproved = False
         standby.region.command(*approve, user="bob")
 
-    def write_request(self, mode, **fields):
+    def write_request(self, mode, *, heals=True, **fields):
+        """If it ``heals``, the faults in the standby's region end first."""
         standby = self._sites.standby
-        request = mode and {"mode": mode, "standbyId": standby.status["id"], "reason": _REASON}
-        self.simulation.outages.heal_site(standby)
+        request = mode and {"mode": mode, "standbyId": standby.status["id"], "reason": REASON}
+        if heals:
+            self.simulation.outages.heal_site(standby)
         if mode:
             self._note_request(mode)
-            request |= {"clientsStopped": None, "deadline": None} | fields
+            self._opens_now = mode == "Failover" and fields.get("openNow") == f"{request['standbyId']}/{REASON}"
+            request |= {"clientsStopped": None, "deadline": None, "openNow": None} | fields
         if not standby.region.edit(CLUSTER, {"restoreFrom": {"promote": request}}):
             self.simulation.violate("a valid request is accepted", self.simulation.notices[-1])
 
@@ -366,7 +397,7 @@ class Promotions(Subject):
 
     def _note_closing(self, acl):
         self._count_step()
-        if self._is_unapproved:
+        if self.is_unapproved:
             self._sites.note_breach("the primary closes only for an approved promotion", acl)
         if self._has_super_user and acl.operation == "Read":
             self._has_super_user = False
@@ -374,18 +405,24 @@ class Promotions(Subject):
 
     def _find_breaches_at_opening(self):
         simulation, primary = self.simulation, self._sites.primary
-        if self.mode is None or self._is_unapproved:
+        if self.mode is None or self.is_unapproved:
             yield "a standby opens only for an approved promotion", self.mode
         comparison, changes = ClusterComparison(simulation), simulation.changes
+        incomplete = self._sites.standby.status.get("incomplete") or ()
         for partition in (*comparison.partitions, *comparison.outdated):
             yield from partition.find_wrong_copies()
-            yield from partition.find_erased(changes.hidden)
+            if self._opens_now and partition.place[0] in incomplete:
+                self._unerased |= partition.list_erased_keys(changes.hidden)
+            else:
+                yield from partition.find_erased(changes.hidden)
         if self._sites.standby.status.get("promotion") == self.mode == "Failover":
             self._safe_until = until = max(self._archived_until, simulation.following.equal_at)
+            yield from simulation.kept.find_breaches_in_failover(incomplete)
+            yield from comparison.find_skipping_groups(simulation.following.equal_at, simulation.kept.moved)
             yield from comparison.find_unreported_differences(
-                self._sites.standby.status.get("incomplete") or (),
+                incomplete,
                 lambda one: simulation.clients.was_readable(one, until),
-                until - _POINT_SECONDS,
+                until - POINT_SECONDS,
                 simulation.following.equal_at,
             )
             return
@@ -402,13 +439,23 @@ class Promotions(Subject):
         for partition in comparison.partitions:
             yield from partition.find_missing("a switchover loses nothing")
             yield from partition.find_stale_values()
-            yield from partition.find_wrong_offsets(simulation.now)
+            yield from partition.find_wrong_offsets(simulation.now, keeps_lost_groups=False)
 
     def await_end(self, check="a promotion ends"):
+        sites, standby = self._sites, self._sites.standby
+
+        def has_ended():
+            if self.mode == "Switchover":
+                self.simulation.kept.accept_reported_losses()
+            return standby.restore.get("phase") == "Completed"
+
+        sites.expect(POSSIBLE if self._was_possible else check, has_ended)
+        self.check_open_primary_is_reported()
+
+    def check_open_primary_is_reported(self):
         sites, (primary, standby) = self._sites, self._sites.list_both()
-        sites.expect(POSSIBLE if self._was_possible else check, lambda: standby.restore.get("phase") == "Completed")
-        is_closed = standby.status.get("previousPrimary", {}).get("state") == "Closed"
-        if is_closed and primary.allows("Write"):
+        is_warned = standby.status.get("previousPrimary", {}).get("state") == "MayBeOpen"
+        if primary.allows("Write") and standby.restore.get("phase") == "Completed" and not is_warned:
             self.simulation.violate("the new primary reports that the old one may be open", sites.describe())
 
     def _await_promotion(self):
@@ -417,7 +464,7 @@ class Promotions(Subject):
         sites.expect("Users get their ACLs at the promotion", lambda: self.has_opened)
         sites.await_ready(standby, CLUSTER, ARCHIVE, APP, LEDGER_TOPIC)
         self.count += 1
-        entries = [one for one in standby.list_audit_entries() if re.search(rf"{_REASON}\b", one)]
+        entries = [one for one in standby.list_audit_entries() if re.search(rf"{REASON}\b", one)]
         if not entries:
             simulation.violate("the audit log has the reason for a promotion", standby.list_audit_entries()[-3:])
         for leaked, time in simulation.changes.revoked.items():
@@ -491,6 +538,18 @@ class Promotions(Subject):
         )
         self._check_previous_primary()
 
+    def _repeat_erasures(self):
+        """A topic that was given up has opened with these erased keys."""
+        sites, unerased, self._unerased = self._sites, self._unerased, frozenset()
+
+        def is_reported():
+            return sites.primary.region.get_condition(CLUSTER, "ErasuresComplete").get("status") == "False"
+
+        if unerased:
+            sites.expect("a condition reports an erased key that a failover has left", is_reported)
+            for name, key in sorted(unerased):
+                self.simulation.changes.repeat_erasure(name, key)
+
     def _turn_around(self, sequel=None):
         """Every other time, Git reverts the promotion. Otherwise the next standby's manifest still contains it."""
         simulation, sites, (previous, standby) = self.simulation, self._sites, self._sites.list_both()
@@ -505,12 +564,14 @@ class Promotions(Subject):
         region = sites.standby.region
         self._moves |= {(sites.primary.kafka.cluster_id, sites.standby.kafka.cluster_id)}
         sites.turn_around()
+        simulation.kept.forget(with_groups=True)
         self.has_opened, self.mode = False, None
         if sequel == "cluster reused" and previous.kind == "external":
             # Any other cluster with an audit log counts as in use, and its restoreFrom is refused for good.
             empty_site(previous, keeps_own_topics=previous.status.get("state") == "Promoted")
             sites.spare = previous
         simulation.changes.move_to_new_primary()
+        self._repeat_erasures()
         simulation.clients.work(variant=self.count, then=0)
         simulation.following.start_standby(**({} if is_reverted else {"promote": request}))
         if not (region.is_ready(CLUSTER) and sites.primary.allows("Write")):

@@ -4,14 +4,15 @@ import asyncio
 import hashlib
 import itertools
 import random
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from unittest.mock import patch
 
 from sluice.api.objects import Key
-from sluice.archive import cloud_store
+from sluice.archive import access, cloud_store
 from tests.simulation import processes
-from tests.simulation.bucket import MemoryBucket
+from tests.simulation.bucket import MemoryBucket, MemoryVault
 from tests.simulation.obstacles import NO_MACHINE
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.decoding import decode_once
@@ -62,9 +63,9 @@ class Site:
     purpose = copy = None
     may_open = False
 
-    def __init__(self, region, kind, bucket, brokers):
+    def __init__(self, region, kind, bucket, brokers, uses_vault):
         self.region, self.kafka, self.kind, self.bucket = region, region.kafka, kind, bucket
-        self.pods, self._principal = [], None
+        self.pods, self._principal, self._uses_vault = [], None, uses_vault
         region.cluster = (OwnCluster if kind == "managed" else ExternalCluster)(region)
         region.workers = ReplayWorkers(region)
         region.cluster.prepare()
@@ -102,12 +103,14 @@ class Site:
         region, url = self.region, (self.copy or self.bucket).url
         for name in ("pods", "operator"):
             self.put_secret(name, {"AWS_ACCESS_KEY_ID": name, "AWS_SECRET_ACCESS_KEY": f"password of {region.label}"})
-        self.put_secret("root", {"key": _ROOT_KEY.hex()})
+        self.put_root_secret()
+        vault = {"vault": {"address": "https://vault.example:8200", "secretName": "root"}}
+        secret = {"secretName": "root", "confirmedCopy": hashlib.sha256(_ROOT_KEY).hexdigest()[:16]}
         archive = {
             "clusterRef": {"name": CLUSTER.name},
             "topics": {"prefixes": [PREFIX]},
             "storage": {"url": url, "secretName": "pods", "operatorSecretName": "operator"},
-            "encryption": {"secretName": "root", "confirmedCopy": hashlib.sha256(_ROOT_KEY).hexdigest()[:16]},
+            "encryption": vault if self._uses_vault else secret,
             "keep": f"{KEEP_DAYS}d",
         }
         specs = {
@@ -118,6 +121,9 @@ class Site:
         }
         for key, spec in specs.items():
             assert region.apply(*key, spec), region.notices[-1]
+
+    def put_root_secret(self):
+        self.put_secret("root", {"token": "a token"} if self._uses_vault else {"key": _ROOT_KEY.hex()})
 
     def put_secret(self, name, texts, **fields):
         metadata = {"namespace": CLUSTER.namespace, "name": name}
@@ -198,16 +204,19 @@ class Sites(Subject):
         spare: a previous primary that becomes the next standby, or None.
         has_small_map: whether the offset map causes refills within a history.
         episodes: the long acts so far, apart from promotions.
+        vault: the key manager of all regions, or None if the root key is in a Secret.
+        after_election: functions that get each partition that has lost records in an unclean election.
         after_change: functions that get a `Site` and each `Change` of its Kafka cluster.
         after_status: functions that get a `Site` whenever its MessagingCluster is written.
         after_creation: functions that get a `Site` and the name of each object that it creates in the bucket.
     """
 
     name = "sites"
-    standby = spare = None
+    standby = spare = vault = None
     episodes = 0
     first_kinds = _KINDS
     broker_counts = (1, 1, 3)
+    may_use_vault = True
 
     def prepare(self):
         simulation = self.simulation
@@ -217,9 +226,12 @@ class Sites(Subject):
         self._labels = (f"{side}-{number}" for number in itertools.count(1) for side in ("east", "west"))
         self._bucket, self._by_label, self._breaches = MemoryBucket(versioned=False), {}, []
         self.history, self.visitors = KafkaHistory(), []
-        self.after_change, self.after_status, self.after_creation = [], [], []
+        self.after_change, self.after_status, self.after_creation, self.after_election = [], [], [], []
         simulation.keep(decode_once())
         simulation.keep(patch.object(cloud_store, "open_cloud_store", self._open_store))
+        if self.may_use_vault and simulation.seed % 7 == 5:
+            self.vault = MemoryVault()
+            simulation.keep(patch.object(access, "VaultRootKey", lambda _: self.vault))
         self.has_small_map = simulation.seed % 4 == 0
         if self.has_small_map:  # the offset map then becomes too large within a history, and not after months
             simulation.keep(patch("sluice.plan.standby.map_size._LARGE_BYTES", 1000))
@@ -277,6 +289,20 @@ class Sites(Subject):
     def elect_unclean(self, log, end):
         log.elect_unclean(end)
         self.history.note_election(log)
+        for hook in self.after_election:
+            hook(log)
+
+    @contextmanager
+    def hide_root_key(self, site):
+        """Vault is sealed, or the site's Secret with the root key is deleted."""
+        if self.vault:
+            self.vault.sealed = True
+            yield
+            self.vault.sealed = False
+        else:
+            site.region.delete(Key("Secret", CLUSTER.namespace, "root"))
+            yield
+            site.put_root_secret()
 
     def list_both(self):
         return [site for site in (self.primary, self.standby) if site]
@@ -336,7 +362,7 @@ class Sites(Subject):
     def _add_site(self, region, brokers=None):
         bucket = replace(self._bucket, before=self._receive)
         brokers = brokers or self._chance.choice(self.broker_counts)
-        site = self._by_label[region.label] = Site(region, next(self._kinds), bucket, brokers)
+        site = self._by_label[region.label] = Site(region, next(self._kinds), bucket, brokers, bool(self.vault))
         self.history.follow(site.kafka)
         site.kafka.after_change = partial(self._note_change, site, site.kafka.after_change)
         bucket.after_write = partial(self._note_write, site)
