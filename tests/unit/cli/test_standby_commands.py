@@ -530,7 +530,7 @@ def test_stranded_offsets_that_are_uncounted_or_unlisted_make_the_result_incompl
 FAILOVER = {"mode": "Failover", "standbyId": "s1", "reason": "INC-1"}
 OPEN_NOW = FAILOVER | {"openNow": "s1/INC-1"}
 OFFER = "run: kubectl sluice standby failover west --open-now -n ns\n"
-SKIP = "run: kubectl sluice restore approve west --break-glass REASON -n ns\n"
+SKIP = "run: kubectl sluice restore approve west --break-glass INC-1 -n ns\n"
 NO_LEADER = "the standby has no leader for orders-0"
 
 
@@ -564,10 +564,10 @@ def test_a_failover_prints_the_measured_delay_if_this_clock_is_behind_and_admits
     assert "delay is unknown" in run("standby failover west --reason INC-1 --dry-run").stderr
 
 
-@pytest.mark.parametrize("verb", ["failover --reason INC-1", "switchover"])
+@pytest.mark.parametrize("verb", ["failover", "switchover"])
 def test_a_promotion_waits_for_its_approval_despite_another_problem(regions, slow_polls, verb):
     regions.later = [*[report_stall("AwaitingApproval")] * 20, report_promotion()]
-    assert run(f"standby {verb} west").stderr.count(SKIP) == 1
+    assert run(f"standby {verb} west --reason INC-1").stderr.count(SKIP) == 1
 
 
 def test_a_missing_approval_always_comes_with_the_break_glass(regions):

@@ -58,6 +58,12 @@ def is_awaiting_approval(cluster: Cluster) -> bool:
     return restore is not None and restore.phase is RestorePhase.AWAITING_APPROVAL and is_spec_processed(cluster)
 
 
+def suggest_glass_reason(cluster: Cluster) -> str:
+    """The value for ``--break-glass`` in a printed command. A tired person would paste a placeholder unchanged."""
+    request = find_requested_promotion(cluster)
+    return request.reason if request is not None and request.reason else "REASON"
+
+
 def explain_stale_status(cluster: Cluster) -> str | None:
     """The reason why a standby's status doesn't show whether a promotion would work now; None if it does."""
     ready = find_condition(cluster, ConditionType.READY)

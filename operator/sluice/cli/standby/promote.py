@@ -112,12 +112,12 @@ def _require_standby(cluster: Cluster) -> StandbyStatus:
 
 async def _promote(kube: Kube, cluster: Cluster, standby: StandbyStatus, flags: PromotionFlags) -> int:
     """Write the request into the spec unless it is already there, and follow it. A dry run only prints the request."""
+    if flags.mode is PromotionMode.FAILOVER:
+        _print_possible_loss(cluster, standby)
     pending = objects.find_requested_promotion(cluster)
     promotion = _choose_promotion(cluster, standby, pending, flags)
     promote: dict[str, Any] = {field: value for field, value in promotion.manifest().items() if value}
     is_new = pending is None or _drop_open_now(promotion) != _drop_open_now(pending)
-    if flags.mode is PromotionMode.FAILOVER:
-        _print_possible_loss(cluster, standby)
     if is_new:
         await _review_new_request(kube, cluster, standby, promotion, flags)
     if flags.dry_run:
@@ -367,7 +367,7 @@ def _explain_approval(cluster: Cluster, flags: PromotionFlags) -> list[str]:
     if restore is None or not objects.is_awaiting_approval(cluster):
         return []
     approve = flags.format_command(cluster, "restore", "approve", "--plan", restore.plan_hash or "")
-    skip = flags.format_command(cluster, "restore", "approve", "--break-glass", "REASON")
+    skip = flags.format_command(cluster, "restore", "approve", "--break-glass", objects.suggest_glass_reason(cluster))
     return [
         f"The {flags.noun} starts as soon as it is approved. Each approver has to run: {approve}",
         "To see the request before approving it, run restore approve in a terminal without --plan.",

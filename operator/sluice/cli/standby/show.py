@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple
@@ -160,7 +161,8 @@ def _show_standby(
 def _describe_break_glass(cluster: Cluster) -> str | None:
     if not objects.is_awaiting_approval(cluster):
         return None
-    command = f"kubectl sluice restore approve {cluster.name} --break-glass REASON -n {cluster.namespace}"
+    reason = shlex.quote(objects.suggest_glass_reason(cluster))
+    command = f"kubectl sluice restore approve {cluster.name} --break-glass {reason} -n {cluster.namespace}"
     return f"to skip the approvals, run: {command}"
 
 
