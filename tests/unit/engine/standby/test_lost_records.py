@@ -1,12 +1,15 @@
 """A standby keeps its copy if the primary loses records, until a person chooses between the two."""
 
+import asyncio
+from contextlib import suppress
 from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
 
-from sluice.archive.chain import commit_name
+from sluice.archive.chain import FAN_OUT, commit_name, summary_name
 from sluice.archive.erased_keys import erase_key
+from sluice.archive.summaries import cover_commits
 from sluice.engine.standby import map_size
 from sluice.journal import audit, ledger
 from sluice.manifests.names import OFFSET_MAP_TOPIC
@@ -14,6 +17,7 @@ from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import GapCause, PartitionId
 from sluice.plan.standby.kept_topics import list_kept_topics
 from sluice.plan.times import format_ms
+from sluice.worker.archiver.next_commit_state import WriterProgress
 from sluice.worker.standby.new_commits import NewCommitsWalk
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
@@ -159,6 +163,39 @@ async def test_the_retention_of_the_primarys_new_log_deletes_nothing_from_the_co
     await advance(world, 2, workers=has_workers)
     await pass_time(world, 30)
     await advance(world, 1, workers=has_workers)
+    check_kept(world)
+
+
+@story
+async def test_an_operator_that_returns_finds_the_loss_through_the_archives_summaries(world):
+    await copy_payments(world)
+    while (await archive_primary(world)).number < FAN_OUT:
+        pass
+    lose_payments(world, 0, 3)
+    await archive_primary(world)
+    world.primary.delete_records("payments", 0, 3)
+    while (await archive_primary(world)).number < 2 * FAN_OUT:
+        pass
+    await (await open_bucket(world)).catalog.tree.summarize(cover_commits(1, 2 * FAN_OUT), 2)
+    assert summary_name(1, 2 * FAN_OUT) in world.bucket().objects
+    await restart_operator(world)
+    await advance(world, 1, workers=False)
+    assert read_standby(world)["lostOnPrimary"] == ["payments"]
+    check_kept(world)
+
+
+@story
+async def test_a_copy_that_is_deleted_before_the_next_restore_point_is_filled_with_the_lost_records_and_kept(world):
+    await copy_payments(world)
+    lose_payments(world)
+    with patch.object(WriterProgress, "is_point_complete", return_value=False), suppress(TimeoutError):
+        await asyncio.wait_for(archive_primary(world), 10)
+    await advance(world, 1, workers=False)
+    assert read_standby(world)["lostOnPrimary"] == ["payments"]
+    world.kafka.delete_topic("payments")
+    await advance(world, 2, workers=False)
+    assert read_standby(world)["lostOnPrimary"] == read_standby(world)["filling"] == ["payments"]
+    await fail_over(world)
     check_kept(world)
 
 
