@@ -15,7 +15,15 @@ from sluice.api.standby import PromotionMode
 from sluice.engine.standby.workers import build_standby_assignment
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.standby.handover import PromotionRequest
-from sluice.plan.standby.record import ApprovedPromotion, PartitionFill, StandbyRecord, StandbyTopic
+from sluice.plan.standby.record import (
+    ApprovedPromotion,
+    PartitionFill,
+    PrimaryLoss,
+    SavedOffset,
+    StandbyRecord,
+    StandbyTopic,
+    VanishedGroup,
+)
 from sluice.worker.assignment import KafkaAccess
 from tests.support.commit_metadata import commit_of_streams
 from tests.support.released_code import OF_OTHER_REGIONS, restore_in_release, run_in_release
@@ -139,7 +147,11 @@ def test_the_previous_release_reads_the_record_of_a_standby():
         (fill,) = record.fills.values()
         return tuple(fill), record.topics["state"].ends_at_point, record.promotion.last_commit
 
-    stored = TypeAdapter(StandbyRecord).dump_json(make_record_of_a_failover()).decode()
+    record = make_record_of_a_failover()
+    saved = SavedOffset(3, "")
+    record = record.with_topics(replace(record.topics["state"], losses={0: PrimaryLoss(2, 7, 1000, 0, {"app": saved})}))
+    record = replace(record, vanished_groups={"app": VanishedGroup(1000, 2000, {"a": {0: saved}})})
+    stored = TypeAdapter(StandbyRecord).dump_json(record).decode()
     assert run_in_release(read, stored) == ((0, 5, 3, 0), True, 9)
 
 

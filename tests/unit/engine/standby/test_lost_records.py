@@ -113,6 +113,20 @@ async def test_a_failover_gets_the_records_that_the_primary_has_lost(world, keep
     assert (world.deleted_topics, read_metric(world)) == ([OFFSET_MAP_TOPIC], None)
 
 
+@pytest.mark.parametrize("has_bucket", [True, False])
+@story
+async def test_a_failover_that_opens_now_gets_the_copy_too(world, has_bucket):
+    until = await copy_payments(world)
+    lose_payments(world, 1, 9)
+    await follow(world)
+    world.bucket().unreachable = not has_bucket
+    promote(world, "Failover", openNow=f"{read_standby(world)['id']}/INC-1")
+    result = await advance(world, 30, workers=False)
+    assert (result["phase"], "payments" in result["standby"]["incomplete"]) == ("Completed", True)
+    assert f"is complete until {until}" in str(result["warnings"])
+    check_kept(world)
+
+
 @story
 async def test_a_switchover_waits_until_the_loss_is_accepted(world):
     await copy_payments(world)
