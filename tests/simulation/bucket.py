@@ -36,6 +36,7 @@ with suppress(ImportError):  # some themes also run on releases that lack it
     from sluice.archive.errors import SignedUrlRejectedError
 
 if TYPE_CHECKING:
+    from sluice.archive.store import RangeCheck
     from tests.simulation.slow_link import SlowLink
 
 Hook = Callable[[str, str], Awaitable[None]]
@@ -178,11 +179,18 @@ class MemoryStore:
         await self.bucket.receive("get", name)
         return self.bucket.read(name, version)
 
-    async def get_range(self, name: str, at: int, size: int, version: str | None = None) -> bytes:
+    async def get_range(
+        self, name: str, at: int, size: int, version: str | None = None, *, is_intact: RangeCheck | None = None
+    ) -> bytes:
         await self.bucket.receive("get_range", name)
         if self.bucket.link:
             await self.bucket.link.carry(size)
-        return self.bucket.read_range(name, at, size, self._choose_version(name, version))
+        chosen = self._choose_version(name, version)
+        if chosen != version and is_intact is not None:
+            newest = (self.bucket.read(name) or b"")[at : at + size]
+            if len(newest) == size and await is_intact(newest):
+                return newest
+        return self.bucket.read_range(name, at, size, chosen)
 
     async def get_oldest(self, name: str) -> bytes | None:
         await self.bucket.receive("get_oldest", name)

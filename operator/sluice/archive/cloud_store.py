@@ -38,6 +38,7 @@ from sluice.archive.store import (
     OLDEST_VERSION,
     BucketAddress,
     BucketLock,
+    RangeCheck,
     SignedReader,
     build_tls_context,
     open_signed_reader,
@@ -176,7 +177,9 @@ class CloudStore:
         """An object, or None."""
         return (await self._fetch(name, version))[0]
 
-    async def get_range(self, name: str, at: int, size: int, version: str | None = None) -> bytes:
+    async def get_range(
+        self, name: str, at: int, size: int, version: str | None = None, *, is_intact: RangeCheck | None = None
+    ) -> bytes:
         """Exactly ``size`` bytes of an object."""
         version = await self._choose_version(name, version)
         data = (await self._fetch(name, version, range=(at, at + size)))[0] if size else b""
@@ -300,6 +303,7 @@ class VersionedS3Store(CloudStore):
         self._locking: tuple[int, Any] = (0, None)
         self._present: dict[str, str] = {}
         self._present_since = 0
+        self._has_other_versions = False
         # Its own threads, so that a bucket that hangs delays no other.
         self._threads = ThreadPoolExecutor(_REQUESTS_AT_ONCE, "s3")
 
@@ -421,14 +425,29 @@ class VersionedS3Store(CloudStore):
         self._present[name] = version
         return version
 
-    async def get_range(self, name: str, at: int, size: int, version: str | None = None) -> bytes:
-        """Exactly ``size`` bytes of an object, by one request if the bucket has that version."""
-        if size and version not in (None, OLDEST_VERSION):
-            with suppress(BucketRefusedError):  # S3 answers a foreign id with 400. Other refusals come again below.
-                data = (await self._fetch(name, version, range=(at, at + size)))[0]
-                if data is not None and len(data) == size:
-                    return data
-        return await super().get_range(name, at, size, version)
+    async def get_range(
+        self, name: str, at: int, size: int, version: str | None = None, *, is_intact: RangeCheck | None = None
+    ) -> bytes:
+        """Exactly ``size`` bytes of an object, by one request if the bucket has that version or is a known copy."""
+        if not size or version in (None, OLDEST_VERSION):
+            return await super().get_range(name, at, size, version)
+        if self._has_other_versions and is_intact is not None:
+            newest = await self._try_range(name, at, size, None)
+            if newest is not None and await is_intact(newest):
+                return newest
+        data = await self._try_range(name, at, size, version)
+        if data is None:
+            data = await super().get_range(name, at, size, version)
+            self._has_other_versions = True
+        return data
+
+    async def _try_range(self, name: str, at: int, size: int, version: str | None) -> bytes | None:
+        """Exactly ``size`` bytes by one request, or None if the caller has to look for another version."""
+        with suppress(BucketRefusedError):  # S3 answers a foreign id with 400. Other refusals come again later.
+            data = (await self._fetch(name, version, range=(at, at + size)))[0]
+            if data is not None and len(data) == size:
+                return data
+        return None
 
     async def get_oldest(self, name: str) -> bytes | None:
         """The first version of an object, or None."""

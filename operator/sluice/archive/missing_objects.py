@@ -11,18 +11,23 @@ from contextlib import aclosing
 from typing import Final, NamedTuple
 
 from sluice.archive.catalog import Catalog
-from sluice.archive.chain import amendment_name, commit_name, find_last_link
+from sluice.archive.chain import amendment_name, commit_name, find_last_link, parse_commit_name
 from sluice.archive.documents import decode_chunks
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError
 from sluice.archive.keyrings import Keyrings
 from sluice.archive.sealing import RESTORE_OBJECT, parsing
+from sluice.archive.summaries import cover_commits
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.commits import ArchiveCommit, Chunk, KeyId, Pack
 from sluice.plan.archive.incomplete_archives import name_lost_amendment, offer_to_skip_amendments
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 
 COMPLETE_IN_A_ROW: Final = 128
-"""The search for missing objects ends after so many complete commits, which the writer needs twenty minutes for."""
+"""The search for missing objects ends after so many complete commits with records, or twenty minutes of traffic."""
+_MOST_RANGES: Final = 4
+"""If few commits have records, the search ends after so many complete ranges of `COMPLETE_IN_A_ROW` commits."""
+_MOST_QUIET_COMMITS: Final = 2880
+"""The most commits that are read between two ranges: eight hours. This limit only matters if summaries are missing."""
 _COMMITS_AT_ONCE: Final = 8
 _DROPPED_KEYS_PER_MONTH: Final = 4
 """If the last amendments are missing, their keys were dropped last. There can be too many to check all."""
@@ -50,6 +55,9 @@ class MissingObjects:
         self.intact_chunks: set[Chunk] = set()
         """The chunks of tails that were decrypted."""
         self._complete: set[int] = set()
+        self._quiet: set[int] = set()
+        """The commits without records, among those that were checked."""
+        self._range_ends: dict[int, int] = {}
         self._found: IncompleteCommit | None = None
         self._amendments_checked: int | None = None
 
@@ -65,11 +73,50 @@ class MissingObjects:
         end = catalog.head.point_commit + 1 if catalog.head else 0
         found = None
         # Each range is searched from its start, which spares most requests if days of commits are incomplete.
-        while earlier := await self._find_first(range(max(first, end - COMPLETE_IN_A_ROW), end), allowed):
+        while earlier := await self._find_before(first, end, allowed):
             found = earlier
             end = earlier.number
         self._found = found
         return found
+
+    async def _find_before(self, first: int, end: int, allowed: Collection[str]) -> IncompleteCommit | None:
+        """An incomplete commit among the last ones before ``end``, or among the last ones with records.
+
+        A commit without records needs no pack, so it doesn't show that the packs of earlier commits have arrived.
+        """
+        with_records = 0
+        for index in range(_MOST_RANGES):
+            if index > 0:
+                end = await self._skip_quiet_commits(first, end)
+            numbers = range(max(first, end - COMPLETE_IN_A_ROW), end)
+            if found := await self._find_first(numbers, allowed):
+                return found
+            with_records += sum(number not in self._quiet for number in numbers)
+            if with_records >= COMPLETE_IN_A_ROW:
+                break
+            end = numbers.start
+        return None
+
+    async def _skip_quiet_commits(self, first: int, end: int) -> int:
+        """Return the number after the last commit with records before ``end``, or ``first`` if there is none."""
+        if end not in self._range_ends:
+            self._range_ends[end] = await self._find_last_with_records(first, end - 1) + 1
+        return self._range_ends[end]
+
+    async def _find_last_with_records(self, first: int, last: int) -> int:
+        """Search backwards, and skip the commits whose summary has no records. A lost commit may have had records."""
+        blocks = cover_commits(first, last)
+        walk = self._catalog.tree.walk(blocks, None, lambda summary: bool(summary.runs), backwards=True)
+        quiet = 0
+        try:
+            async with aclosing(walk) as commits:
+                async for commit in commits:
+                    if commit.chunks or quiet >= _MOST_QUIET_COMMITS:
+                        return commit.number
+                    quiet += 1
+        except DamagedArchiveError as error:
+            return parse_commit_name(error.name) or last
+        return first - 1
 
     async def _find_first(self, numbers: range, allowed: Collection[str]) -> IncompleteCommit | None:
         for at in range(0, len(numbers), _COMMITS_AT_ONCE):
@@ -124,6 +171,8 @@ class MissingObjects:
             return [error.name or commit_name(number)]
         except ArchiveKeyError:  # the keyring with its index key is missing
             return [commit_name(number)]
+        if not chunks:
+            self._quiet.add(number)
         by_pack: dict[Pack, list[Chunk]] = {}
         for chunk in chunks:
             if chunk.pack.size:  # otherwise, the chunk was already lost when its day was written again
@@ -136,8 +185,9 @@ class MissingObjects:
 
     async def has_pack(self, pack: Pack) -> bool:
         """Whether a pack is present up to its last byte."""
+        store = self._catalog.commit_chain.objects.store
         try:
-            await self._catalog.commit_chain.objects.store.get_range(pack.name, pack.size - 1, 1, pack.version)
+            await store.get_range(pack.name, pack.size - 1, 1, pack.version, is_intact=_accept_any_content)
         except DamagedArchiveError:
             return False
         return True
@@ -235,3 +285,7 @@ class MissingObjects:
                 return None
             page = await self._catalog.tree.load(f"{listing}.0")
             return decode_chunks(page, page["chunks"][:1])[0].key
+
+
+async def _accept_any_content(_: bytes) -> bool:
+    return True

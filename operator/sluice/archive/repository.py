@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator
-from functools import cached_property
+import asyncio
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 from sluice.archive.catalog import Catalog, OffsetRanges
@@ -13,7 +14,7 @@ from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, ForeignB
 from sluice.archive.identity import IDENTITY_NAME, ArchiveIdentity, create_identity, read_identity
 from sluice.archive.keyrings import Keyrings
 from sluice.archive.missing_objects import MissingObjects
-from sluice.archive.packs import describe_chunk, open_chunk
+from sluice.archive.packs import PackOpener, describe_chunk, open_chunk
 from sluice.archive.root_keys import RootKey
 from sluice.archive.sealing import SealedObjects
 from sluice.archive.store import ObjectStore, read_clock_ms
@@ -45,6 +46,7 @@ class ArchiveRepository:
         self.catalog = Catalog(store, identity.archive_id, keyrings.index_keys)
         self.missing = MissingObjects(self.catalog, keyrings, left_out)
         self._entry_for_commits: str | None = None
+        self._reading_keys = asyncio.Lock()
 
     @cached_property
     def handovers(self) -> HandoverChains:
@@ -193,10 +195,31 @@ class ArchiveRepository:
                 damaged.append(name)
         return repository.without(*damaged)
 
+    async def read_sealed(self, chunks: Sequence[Chunk], at: int, size: int) -> memoryview:
+        """A range of the pack that contains these ``chunks``, still encrypted.
+
+        In a copy of the bucket, the chunks show whether the pack's newest version will do.
+        """
+        pack = chunks[0].pack
+        is_intact = partial(self._can_decrypt, chunks, at)
+        return memoryview(await self.store.get_range(pack.name, at, size, pack.version, is_intact=is_intact))
+
+    async def _can_decrypt(self, chunks: Sequence[Chunk], at: int, sealed: bytes) -> bool:
+        """Whether all these chunks decrypt in the bytes of their pack from ``at`` on."""
+        try:
+            async with self._reading_keys:  # otherwise, each concurrent read would load the same keyring
+                keys = await self.keyrings.get({chunk.key for chunk in chunks})
+            opener = PackOpener(self.identity.archive_id, chunks[0].pack, keys)
+            for chunk in chunks:
+                opener.open(chunk, memoryview(sealed)[chunk.at - at :][: chunk.size])
+        except (DamagedArchiveError, ArchiveKeyError):  # the caller reports it, unless another version is intact
+            return False
+        return True
+
     async def read_stored(self, chunk: Chunk) -> memoryview:
         """A chunk's batches as they were stored, with erased records: for maintenance, never for readers."""
         key = (await self.keyrings.get([chunk.key]))[chunk.key]
-        sealed = await self.store.get_range(chunk.pack.name, chunk.at, chunk.size, chunk.pack.version)
+        sealed = await self.read_sealed([chunk], chunk.at, chunk.size)
         return open_chunk(self.identity.archive_id, chunk, key, sealed)
 
     async def read_chunk(self, chunk: Chunk) -> memoryview:

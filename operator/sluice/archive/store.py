@@ -8,7 +8,7 @@ from __future__ import annotations
 import builtins
 import ssl
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal, Protocol
@@ -20,6 +20,8 @@ HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
 OLDEST_VERSION = "oldest"
 """A version that no bucket has, for which `ObjectStore.get_range` and `ObjectStore.sign` take the oldest."""
+RangeCheck = Callable[[bytes], Awaitable[bool]]
+"""Returns whether the bytes of a range are those that the archive has stored."""
 
 
 def read_clock_ms() -> int:
@@ -126,10 +128,14 @@ class ObjectStore(Protocol):
     async def get(self, name: str, version: str | None = None) -> bytes | None:
         """An object, by default its newest version. None if it is missing, or hidden by a delete marker."""
 
-    async def get_range(self, name: str, at: int, size: int, version: str | None = None) -> bytes:
+    async def get_range(
+        self, name: str, at: int, size: int, version: str | None = None, *, is_intact: RangeCheck | None = None
+    ) -> bytes:
         """Exactly ``size`` bytes, or ``DamagedArchiveError`` if the object is missing or shorter.
 
-        If the bucket lacks ``version``, as a copy of it does, the oldest counts. So it is with `sign`.
+        If the bucket lacks ``version``, as a copy of it does, the oldest counts. So it is with `sign`. Finding the
+        oldest version takes several requests. So once the bucket has turned out to be a copy, the newest version is
+        read first, and is returned if ``is_intact`` accepts it. Only a copy calls that function.
         """
 
     async def get_oldest(self, name: str) -> bytes | None:

@@ -68,12 +68,11 @@ async def _join_neighbours(chunks: AsyncIterable[tuple[int, Chunk]]) -> AsyncGen
 
 async def _read(repository: ArchiveRepository, chunks: Sequence[Chunk]) -> Sequence[memoryview | DamagedArchiveError]:
     """Read neighbouring chunks of a pack with one request. Return each one's batches, or the error if it is damaged."""
-    pack = chunks[0].pack
     start = chunks[0].at
     keys = await repository.keyrings.get({chunk.key for chunk in chunks})
     try:
         size = chunks[-1].at + chunks[-1].size - start
-        sealed = memoryview(await repository.store.get_range(pack.name, start, size, pack.version))
+        sealed = await repository.read_sealed(chunks, start, size)
     except DamagedArchiveError as error:
         if len(chunks) == 1:
             return [error]

@@ -420,7 +420,7 @@ class _Verifier:
         start = min(chunk.at for chunk in chunks)
         size = max(chunk.at + chunk.size for chunk in chunks) - start
         try:
-            sealed = memoryview(await self._store.get_range(pack.name, start, size, pack.version))
+            sealed = await self._repository.read_sealed(chunks, start, size)
         except DamagedArchiveError:
             sealed = None  # if it is only too short, some chunks are intact
         keys: dict[KeyId, bytes] = {}

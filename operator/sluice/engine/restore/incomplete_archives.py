@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from sluice.api.objects import Archive
 from sluice.api.restore import RestoreFrom
+from sluice.archive.chain import commit_name
 from sluice.archive.errors import ArchiveError
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.tails import find_damaged_pack, include_readable_tail
@@ -107,6 +108,8 @@ async def _require_complete(repository: ArchiveRepository, allowed: Collection[s
     if not is_standby and (incomplete := await repository.missing.find_incomplete_commit(allowed)):
         error = incomplete.make_error()
         if await repository.catalog.offer_earlier_point(error, incomplete.number):
-            error.offer(offer_to_skip_object(incomplete.name))
+            # Skipping a commit can give up all earlier records too, so only the earlier restore point is offered.
+            if incomplete.name != commit_name(incomplete.number):
+                error.offer(offer_to_skip_object(incomplete.name))
             raise error
     await repository.catalog.topics()

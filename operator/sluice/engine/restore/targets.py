@@ -20,7 +20,12 @@ from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.kafka_types import ConfigValue, NewTopic, TopicDescription
 from sluice.plan.restore import targets
 from sluice.plan.restore.frozen_plan import RestorePlan
-from sluice.plan.restore.inherited_defaults import drop_lower_limits, inherit_defaults, warn_of_policy_after_holds
+from sluice.plan.restore.inherited_defaults import (
+    drop_lower_limits,
+    inherit_defaults,
+    warn_of_dropped_limits,
+    warn_of_policy_after_holds,
+)
 from sluice.plan.restore.revocation_and_hold_acls import list_held_topics
 from sluice.plan.text import name_items
 
@@ -188,8 +193,10 @@ async def apply_final_settings(
     after = await admin.describe_topic_configs({topic.name: list(targets.NEEDED) for topic in topics})
     effective = {name: _find_effective_settings(name, config, changes.get(name, {})) for name, config in after.items()}
     now_ms = int(current.context.clock().timestamp() * 1000)
+    of_clients = {topic.name: topic.config for topic in topics if not topic.is_journal}
     return [
         *targets.warn_of_settings(topics, replicas, refused),
+        *warn_of_dropped_limits(of_clients, plan.defaults, own_defaults),
         *targets.warn_of_expiry(topics, effective, now_ms),
         *warn_of_policy_after_holds(list_held_topics(plan), archived_defaults, own_defaults),
     ]

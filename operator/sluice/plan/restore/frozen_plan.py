@@ -412,8 +412,8 @@ def _warn_of_coverage(
     warnings = []
     if holes:
         warnings.append(
-            f"the archive is missing the offsets {describe_holes(holes)}, because they were never archived or have"
-            " expired"
+            f"the archive is missing the offsets {describe_holes(holes)}, because they were never archived, have"
+            " expired, or were given up because of a lost archive commit"
         )
     if names := [name for name, of in covered if not of.is_exact]:
         warnings.append(

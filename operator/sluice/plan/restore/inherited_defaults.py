@@ -35,6 +35,23 @@ def drop_lower_limits(old: Settings, new: Settings) -> dict[str, str]:
     return {key: value for key, value in old.items() if not _is_lower(value, new.get(key, ""))}
 
 
+def warn_of_dropped_limits(configs: Mapping[str, Settings], old: Settings, new: Settings) -> list[str]:
+    """One warning about the limits that `drop_lower_limits` leaves out, if a topic in ``configs`` relied on them."""
+    dropped = old.keys() - drop_lower_limits(old, new).keys()
+    keys = sorted(key for key in dropped if any(key not in config for config in configs.values()))
+    if not keys:
+        return []
+    names = [name for name, config in configs.items() if any(key not in config for key in keys)]
+    limits = ", ".join(f"{key}={old[key]} (now {'unlimited' if new[key] == '-1' else new[key]})" for key in keys)
+    return [
+        (
+            f"the old brokers had lower default limits, which Sluice doesn't restore: {limits}. This cluster's"
+            f" defaults now apply to {name_items('topic', names)}, so Kafka may keep more data than before. To get the"
+            " old limits back, set them in the Topic objects, or with kafka-configs.sh"
+        )
+    ]
+
+
 def _is_lower(limit: str, other: str) -> bool:
     if not limit.isdecimal():
         return False

@@ -73,8 +73,8 @@ def ask_for_holes(spec: RestoreFrom, plan: RestorePlan, entry: str) -> MissingCo
     return MissingConfirmation(
         [entry],
         f"the archive is missing {format_count(plan.missing, 'offset')} that Kafka had at the restore point:"
-        f" {describe_holes(plan.holes)}. They were never archived, or have expired. Choose another restore point or,"
-        f" to restore all other records, {_ask_for([entry])}",
+        f" {describe_holes(plan.holes)}. They were never archived, have expired, or were given up because of a lost"
+        f" archive commit. Choose another restore point or, to restore all other records, {_ask_for([entry])}",
     )
 
 
@@ -125,7 +125,7 @@ def ask_for_damage(spec: RestoreFrom, positions: Positions) -> MissingConfirmati
 
 
 def offer_to_skip_object(name: str) -> str:
-    """The alternative to an earlier restore point, if a recent commit is missing the object ``name``."""
+    """The alternative to an earlier restore point, if a recent commit is missing a pack, a listing or a keyring."""
     day = (
         f", or {json.dumps(name.rpartition('/')[0] + '/')} for all packs of that day"
         if name.startswith("packs/")

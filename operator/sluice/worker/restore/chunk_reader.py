@@ -38,6 +38,7 @@ class _PackRange:
     pack: Pack
     begin: int
     end: int
+    chunks: list[Chunk] = field(default_factory=list)
     sealed: memoryview | None = None
     opener: PackOpener | None = None
 
@@ -71,6 +72,7 @@ class _ChunkGroup:
                 self.ranges.append(pack_range)
             self.size += at + part.size - pack_range.end
             pack_range.end = at + part.size
+            pack_range.chunks.append(part)
             self.keys.add(part.key)
         self.parts.append((part, pack_range))
         return True
@@ -157,15 +159,14 @@ class ChunkReader:
         self._has_room.set()
 
     async def _load(self, wanted: _PackRange) -> None:
-        store, pack = self._repository.store, wanted.pack
-        request = pack.name, wanted.begin, wanted.end - wanted.begin, pack.version
+        request = wanted.chunks, wanted.begin, wanted.end - wanted.begin
         with suppress(DamagedArchiveError):  # `_open` reports it for each chunk
             for pause in _PAUSES:
                 with suppress(BucketUnreachableError):
-                    wanted.sealed = memoryview(await store.get_range(*request))
+                    wanted.sealed = await self._repository.read_sealed(*request)
                     return
                 await asyncio.sleep(pause)
-            wanted.sealed = memoryview(await store.get_range(*request))
+            wanted.sealed = await self._repository.read_sealed(*request)
 
     async def _load_keys(self, keys: set[KeyId]) -> None:
         """Load those of these encryption keys that aren't known yet, month by month.

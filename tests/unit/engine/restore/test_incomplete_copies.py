@@ -7,7 +7,8 @@ from dataclasses import replace
 import pytest
 
 from sluice.api.objects import Key
-from sluice.archive.chain import amendment_name, commit_name
+from sluice.archive import missing_objects
+from sluice.archive.chain import amendment_name, commit_name, summary_name
 from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.verify import verify_archive
 from sluice.engine.runtime.errors import UserError
@@ -557,3 +558,93 @@ async def test_a_switchover_doesnt_close_the_primary_for_a_standby_that_ends_bef
 
     assert "the switchover can't start" in message
     assert f'"commits-from/{first_missing}"' in message, message
+
+
+async def stay_quiet(archive, commits):
+    for _ in range(commits):
+        await archive.commit(point=True, refresh=False)
+    await archive.catalog.refresh()
+    await archive.catalog.summarize(most=100)
+
+
+def count_reads(world):
+    return len([name for _, name in world.bucket().requests if not name.startswith("keys/")])
+
+
+@story
+async def test_a_copy_without_the_packs_of_the_last_burst_is_recognized_after_quiet_hours(world):
+    archive, _ = await make_orders(world, 30)
+    await stay_quiet(archive, 1100)
+    for number in range(21, 31):
+        world.bucket().lose(await find_pack(archive, number))
+
+    asked = await ask(world)
+
+    assert asked["missing"] == ["commits-from/21"]
+    await confirm(world, *asked["missing"])
+    assert read_values(world, "orders") == count_up(20)
+
+
+@story
+async def test_a_record_whose_pack_has_arrived_doesnt_hide_the_missing_packs_of_an_earlier_burst(world):
+    archive, orders = await make_orders(world, 5)
+    await stay_quiet(archive, 300)
+    await write(archive, orders, 1)
+    await stay_quiet(archive, 300)
+    world.bucket().lose(await find_pack(archive, 4))
+
+    assert (await (await open_bucket(world)).missing.find_incomplete_commit()).number == 4
+
+
+@story
+async def test_a_lost_commit_before_quiet_hours_is_found(world):
+    archive, _ = await make_orders(world, 5)
+    await stay_quiet(archive, 500)
+    world.bucket().lose(commit_name(5))
+
+    assert (await (await open_bucket(world)).missing.find_incomplete_commit()).name == commit_name(5)
+
+
+@pytest.mark.parametrize(
+    ("records_every", "has_summaries", "most_reads"), [(1, True, 16), (70, True, 300), (0, True, 150), (0, False, 180)]
+)
+@story
+async def test_the_search_of_a_complete_archive_takes_few_requests_and_isnt_repeated(
+    world, monkeypatch, records_every, has_summaries, most_reads
+):
+    monkeypatch.setattr(missing_objects, "COMPLETE_IN_A_ROW", 8)
+    monkeypatch.setattr(missing_objects, "_MOST_QUIET_COMMITS", 70 if has_summaries else 16)
+    archive, orders = await make_orders(world, 1)
+    for number in range(2, 641):
+        if records_every and number % records_every == 0:
+            archive.append(orders, 0, [b"x"])
+        await archive.commit(point=True, refresh=False)
+    await stay_quiet(archive, 0)
+    if not has_summaries:
+        for last in range(64, 641, 64):
+            world.bucket().lose(summary_name(1, last))
+    missing = (await open_bucket(world)).missing
+    world.bucket().requests.clear()
+
+    assert await missing.find_incomplete_commit() is None
+    assert count_reads(world) <= most_reads
+    world.bucket().requests.clear()
+    assert await missing.find_incomplete_commit() is None
+    assert count_reads(world) == 0
+
+
+@story
+async def test_a_lost_commit_isnt_offered_as_an_object_to_skip_but_its_name_remains_a_valid_entry(world):
+    await make_orders(world, 10)
+    world.bucket().lose(commit_name(9))
+
+    asked = await ask(world)
+    assert asked["missing"] == ["commits-from/9"]
+    assert f'"{commit_name(9)}"' not in asked["message"]
+
+    allow(world, commit_name(9))
+    asked = await advance(world, 2)
+    assert "0 to 8 of orders-0" in asked["message"]
+    assert "given up because of a lost archive commit" in asked["message"]
+    await confirm(world, commit_name(9), *asked["missing"])
+    assert read_values(world, "orders") == [b"9"]

@@ -103,6 +103,36 @@ async def test_a_longer_default_retention_is_inherited_and_a_shorter_one_is_not(
 
 
 @story
+async def test_one_warning_lists_the_lower_default_limits_that_a_topic_loses(world):
+    kafka = world.kafka
+    kafka.static_config |= {"log.retention.ms": "21600000", "log.retention.bytes": "5000000"}
+    kafka.create_topic("clicks", 1)
+    kafka.create_topic("own-limits", 1)
+    kafka.set_config("own-limits", {"retention.ms": "86400000", "retention.bytes": "-1"})
+    await archive_kafka(world)
+    await lose_everything(world)
+
+    (warning,) = (await advance(world))["warnings"]
+
+    assert "retention.bytes=5000000 (now unlimited), retention.ms=21600000 (now 604800000)" in warning
+    assert "clicks" in warning
+    assert "own-limits" not in warning
+
+
+@story
+async def test_a_lower_default_limit_that_only_sluices_own_topics_used_gets_no_warning(world):
+    kafka = world.kafka
+    kafka.static_config["log.cleaner.max.compaction.lag.ms"] = "604800000"
+    kafka.create_topic("sluice-group-snapshots", 1)
+    for name in kafka.topics.keys() - {"sluice-group-snapshots"}:
+        kafka.set_config(name, {"max.compaction.lag.ms": "86400000"})
+    await archive_kafka(world)
+    await lose_everything(world)
+
+    assert (await advance(world))["warnings"] == []
+
+
+@story
 async def test_a_table_of_a_point_without_defaults_keeps_its_records_and_the_result_says_why(world):
     add_table(world.kafka)
     world.kafka.set_config("state", {"retention.ms": "3600000"})
