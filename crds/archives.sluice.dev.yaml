@@ -355,7 +355,8 @@ spec:
                 maxLength: 32
                 type: string
                 description: To confirm a shorter `keep`, which deletes older records, set this field to the same value. Records
-                  with a `Compliance` lock are kept until the lock ends, unless their topic's `atMost` is shorter.
+                  with a `Compliance` lock are kept until the lock ends, unless their topic's `atMost` is shorter. The bucket's
+                  own retention policy doesn't keep records readable.
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                   message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365

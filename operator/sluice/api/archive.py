@@ -276,7 +276,7 @@ class ArchiveSpec(Model):
     )
     allow_shorter_keep: Duration | None = Field(
         default=None,
-        description="To confirm a shorter `keep`, which deletes older records, set this field to the same value. Records with a `Compliance` lock are kept until the lock ends, unless their topic's `atMost` is shorter.",
+        description="To confirm a shorter `keep`, which deletes older records, set this field to the same value. Records with a `Compliance` lock are kept until the lock ends, unless their topic's `atMost` is shorter. The bucket's own retention policy doesn't keep records readable.",
     )
     allow_missing: list[Annotated[str, Field(min_length=1, max_length=200)]] | None = Field(
         default=None,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from statistics import median
 from typing import Final
 
 import pytest
@@ -62,3 +63,16 @@ def test_the_overview_counts_the_missed_goals_of_each_benchmark() -> None:
     assert rows
     for name, count in rows:
         assert numbers.index(count) == read_section(name).count("(missed)"), name
+
+
+def test_the_reference_has_the_measured_speed_of_an_archive_writer() -> None:
+    results = json.loads((ROOT / "bench" / "results" / "archive.json").read_text(encoding="utf-8"))
+    measured = results["tenfold"]["measured"]
+    megabytes = measured["records"] * 200 / 1e6
+    seconds = median(run["seconds"] for run in measured["costs"]["archive"])
+    cpu_seconds = median(run["cpu_seconds"] for run in measured["costs"]["archive"])
+    page = (ROOT / "docs" / "reference" / "archive-behavior.md").read_text(encoding="utf-8")
+
+    assert f"copied {megabytes / seconds:.0f} MB of record values per second" in page
+    assert f"used {cpu_seconds / seconds:.0%} of one core" in page
+    assert f"about {round(megabytes / cpu_seconds, -1):.0f} MB per second on a full core" in page

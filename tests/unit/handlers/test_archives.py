@@ -75,6 +75,7 @@ def test_a_mistake_is_refused(changes, sentence):
 def test_a_shorter_keep_is_refused_without_its_confirmation():
     (refusal,) = list_refusals(make_body(keep="1d"), make_body(), ClusterView())
     assert "set spec.allowShorterKeep: 1d" in refusal
+    assert "The bucket's own retention policy only delays the deletion, and doesn't keep those records" in refusal
     assert list_refusals(make_body(keep="1d", allowShorterKeep="1d"), make_body(), ClusterView()) == []
 
 

@@ -44,7 +44,9 @@ def explain_shorter_keep(spec: ArchiveSpec, before: str | None) -> str | None:
         return None
     return (
         f"spec.keep: {spec.keep} is shorter than {before}, so Sluice would permanently delete older records, except"
-        f" while a Compliance lock protects them. To accept that, set spec.allowShorterKeep: {spec.keep}"
+        " while a Compliance lock from spec.lock protects them. The bucket's own retention policy only delays the"
+        " deletion, and doesn't keep those records readable. To accept that, set"
+        f" spec.allowShorterKeep: {spec.keep}"
     )
 
 
