@@ -7,11 +7,13 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
+from sluice.archive import missing_objects
 from sluice.archive.catalog import Catalog
 from sluice.engine.archive import read_check
 from sluice.plan.archive import full_copy_schedule
 from tests.simulation.history import story
 from tests.simulation.simulation import ViolationError
+from tests.simulation.subjects.ages import copying
 from tests.simulation.subjects.ages.copying import BucketCopy
 from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, LEDGER, ORDERS
 from tests.simulation.subjects.archives.storage import ARCHIVE
@@ -51,6 +53,48 @@ def test_a_replica_needs_no_confirmation_for_an_amendment_that_a_later_one_repea
         del objects[f"amendments/{2:020}"]
         simulation.copies.restore(simulation.copies.inspect(copy))
         assert not any("lost-amendment/" in notice.text for notice in simulation.notices)
+
+
+def test_a_copy_without_the_packs_from_before_a_quiet_time_is_restored_up_to_its_last_whole_point(monkeypatch):
+    monkeypatch.setattr(missing_objects, "COMPLETE_IN_A_ROW", 4)
+    with story("ages", UNLOCKED) as simulation:
+        simulation.days.live(traffic=1)
+        arrived = simulation.archive.list_objects()
+        simulation.days.pass_time(150, random.Random(1))  # noqa: S311 - it has to be repeatable
+        simulation.wait(120)
+        simulation.archive.open_anew()
+        simulation.points.compare()
+        objects = simulation.archive.list_objects()
+        copied = {name: data for name, data in objects.items() if name in arrived or not name.startswith("packs/")}
+        usable = simulation.copies.inspect(BucketCopy(copied, created=set(objects)))
+        assert usable.commit < simulation.points.offered[-1].commit - 4
+        simulation.copies.restore(usable)
+
+
+def test_the_guides_script_leaves_a_complete_copy_during_an_erasure_but_not_without_its_checks():
+    with story("ages", UNLOCKED) as simulation:
+        simulation.days.live(traffic=1, erase=LEDGER)
+        simulation.days.live(traffic=2)
+
+        def run_often():
+            for seed in range(60):
+                simulation.copies.check_guides_script(random.Random(seed))  # noqa: S311 - it has to be repeatable
+
+        run_often()
+        *transfers, last_check = copying.parse_loop(copying.read_copy_script())
+        one_round = [command for command in transfers if command.action != "check"]
+        unchecked = patch.object(copying, "parse_loop", return_value=[*one_round, last_check._replace(folders=[])])
+        with unchecked, pytest.raises(ViolationError, match="a finished run of the guide's script"):
+            run_often()
+
+
+def test_a_restore_into_brokers_with_a_higher_default_limit_warns_of_it():
+    with story("ages", FEW_KEYS) as simulation:
+        simulation.days.live(traffic=1)
+        simulation.restores.rehearse(0, has_small_disk=False)
+        silent = patch("sluice.engine.restore.targets.warn_of_dropped_limits", return_value=[])
+        with silent, pytest.raises(ViolationError, match="keeps its default limits, or the result warns"):
+            simulation.restores.rehearse(0, has_small_disk=False)
 
 
 def test_a_key_that_was_erased_after_the_last_whole_point_of_a_copy_does_not_return():

@@ -7,8 +7,8 @@
 ``points.py``      each day: every restore point that ``archive read --points`` lists
 ``replays.py``     each day: every topic by ``archive read``. On drawn days: a ReplayJob
 ``restores.py``    on drawn days: a restore by the operator and its workers, onto disks that fill up
-``copying.py``     copies of the live bucket: by a tool that goes by the order of names, and by replication
-``copies.py``      on drawn days: a restore from such a copy
+``copying.py``     copies of the live bucket: by the guide's script, in the order of names, and by replication
+``copies.py``      each day: the copy of the guide's script. On drawn days: a restore from another copy
 ``independent.py`` the reader that knows only the format's description
 ``locks.py``       a shorter ``keep`` and other changes of an Archive with a Compliance lock
 ``full_copies.py`` each day: what a restore of the compacted topic reads

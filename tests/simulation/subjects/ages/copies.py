@@ -1,6 +1,7 @@
 """A restore from an incomplete copy of the bucket, by a user who confirms whatever the status asks for."""
 
 import itertools
+import random
 from typing import NamedTuple
 
 from sluice.api.objects import Key
@@ -22,6 +23,7 @@ _HOLES = "offsets/"
 _LOST_AMENDMENT = "lost-amendment/"
 _SHORTENED = ("commits-from/", _LOST_AMENDMENT)
 _NOT_ARCHIVED = "isn't archived"
+_FINISHED = "a finished run of the guide's script leaves a complete copy"
 _WHOLE = "a copy with a whole restore point is restored, with the confirmations that it names"
 
 
@@ -72,6 +74,36 @@ class RestoredCopies(Subject):
     def prepare(self):
         self._numbers = itertools.count(1)
 
+    def compare(self):
+        """Run the guide's script over the last day's writes. It has its own random numbers, and takes no time."""
+        simulation = self.simulation
+        chance = random.Random(f"script {simulation.seed} {simulation.days.count}")  # noqa: S311 - repeatable
+        self.check_guides_script(chance)
+
+    def check_guides_script(self, chance):
+        """The copy may be missing only what the original is missing too."""
+        drawn = self.simulation.journal.run_guides_script(chance)
+        if drawn is None:
+            return
+        original, copy = drawn
+        _, reader = self._open(copy)
+        if reader is not None and not reader.list_incomplete_commits():
+            return
+        _, of_original = self._open(original)
+        if of_original is None:  # a rotation of the root key is in progress
+            return
+        if reader is None:
+            self.simulation.violate(_FINISHED, "no root key opens all its keyrings")
+        elif incomplete := reader.list_incomplete_commits() - of_original.list_incomplete_commits():
+            self.simulation.violate(_FINISHED, f"the commits {sorted(incomplete)} are incomplete")
+
+    def _open(self, objects):
+        """The root key that opens these objects and their reader, or two Nones."""
+        for root_key in self.simulation.archive.list_root_keys():
+            if reader := LenientReader.try_key(objects, root_key):
+                return root_key, reader
+        return None, None
+
     def rehearse(self, chance, *, is_replica):
         """Restore from a replica or a synchronized copy. Prefer one in which something is visibly missing."""
         journal = self.simulation.journal
@@ -89,10 +121,8 @@ class RestoredCopies(Subject):
     def inspect(self, copy):
         """The `UsableCopy`, or None if the independent reader finds no whole restore point."""
         simulation = self.simulation
-        for root_key in simulation.archive.list_root_keys():
-            if reader := LenientReader.try_key(copy.objects, root_key):
-                break
-        else:
+        root_key, reader = self._open(copy.objects)
+        if reader is None:
             return None
         point = simulation.points.ever_offered.get(reader.find_last_whole_point())
         if point is None or any(one.is_misdated for one in self._list_points_from(point.commit, copy)):

@@ -4,16 +4,19 @@ A copy is put together afterwards, from a journal of the bucket's writes. So it 
 and costs no simulated time.
 """
 
+from itertools import islice
 from typing import NamedTuple
 
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.ages.traffic import DAY
+from tests.support.copy_script import parse_loop, play_loop, read_copy_script
 
 _LONGEST_DELAY = DAY
 _FOLDERS = ("amendments/", "commits/", "keys/", "listings/", "packs/", "summaries/")
 _LATE_OBJECTS = 3
 """A replica may be missing any of so many newest objects of a folder."""
 _SHARE_OF_LATE_FOLDERS = 0.4
+_WRITES_IN_A_MOMENT = (0, 0, 0, 0, 0, 0, 1, 3, 30)
 
 
 class BucketWrite(NamedTuple):
@@ -79,6 +82,24 @@ class BucketJournal(Subject):
             if names and (folder == certain or chance.random() < _SHARE_OF_LATE_FOLDERS):
                 objects.pop(chance.choice(names[-_LATE_OBJECTS:]), None)
         return BucketCopy(objects, self._list_created(end))
+
+    def run_guides_script(self, chance):
+        """The objects of the bucket and of its copy after a run of the guide's script. None if no run was drawn.
+
+        The run starts with a complete copy of an earlier day, shortly before a recent change of amendments or keyrings.
+        """
+        recent = range(self._count_writes_before(self.simulation.now - _LONGEST_DELAY), len(self._writes))
+        changes = [index for index in recent if self._writes[index].name.startswith(("amendments/", "keys/"))]
+        if not changes:
+            return None
+        start = max(self._first, chance.choice(changes) - chance.choice((2, 8, 30)))
+        copy = self._replay(self._writes[: self._count_writes_before(self._writes[start].time - _LONGEST_DELAY)])
+        original = self._replay(self._writes[:start])
+        later = iter(self._writes[start:])
+        for _ in play_loop(parse_loop(read_copy_script()), original, copy):
+            for write in islice(later, chance.choice(_WRITES_IN_A_MOMENT)):
+                _apply(original, write)
+        return original, copy
 
     def _draw_event(self, chance):
         """The index of a write. Each folder has the same chance, however rarely it changes."""

@@ -138,6 +138,7 @@ class Days(Subject):
             simulation.replays,
             simulation.rewrites,
             simulation.replicas,
+            simulation.copies,
         ):
             subject.compare()
         if rehearsal == "replay":

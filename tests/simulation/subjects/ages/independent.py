@@ -31,6 +31,13 @@ class LenientReader(IndependentReader):
         numbers = [commit["number"] for commit in self._list_whole_commits() if commit["point"]]
         return max((number for number in numbers if number >= first), default=None)
 
+    def list_incomplete_commits(self):
+        """The numbers of the unexpired commits that are missing, or are missing anything outside their tails."""
+        expiry = self.amendments["expiry"][-1]
+        first = min([expiry["first_commit"], *expiry["kept"].values()])
+        whole = {commit["number"] for commit in self.commits if self._is_whole(commit | {"point": None})}
+        return set(range(first, max((commit["number"] for commit in self.commits), default=0) + 1)) - whole
+
     def find_holes_before_loss(self, number):
         """The ranges of a whole point's offsets that no commit before the first loss has, by (topic, partition).
 

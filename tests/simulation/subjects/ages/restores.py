@@ -39,6 +39,9 @@ _FEW_KEYS = 3
 _FEW_OFFSETS = 16
 _FEW_BYTES = 800
 """Half of the seeds give the workers too small a table for the keys of ``customers``, and fill it chunk by chunk."""
+_LARGER_BATCH_BYTES = 2**21
+"""Half of the seeds restore into brokers with a higher default limit, which no record comes close to."""
+_LIMITS = ("retention.ms", "retention.bytes", "max.compaction.lag.ms", "max.message.bytes")
 _OWN_BYTES = 20_000
 """Room for the record that a restore keeps of itself."""
 
@@ -115,6 +118,8 @@ class AgedRestores(Subject):
         kafka.authorizer, kafka.super_users = True, simulation.kafka.super_users
         kafka.set_password("sluice", "secret")
         kafka.limit_disks(disk_bytes)
+        if simulation.seed % 2:
+            kafka.static_config["message.max.bytes"] = str(_LARGER_BATCH_BYTES)
         changes = {"external": {"bootstrapServers": [address]}, "restoreFrom": restore}
         simulation.apply(*key, merge_patch(simulation.cluster.spec, changes))
         return kafka
@@ -235,6 +240,8 @@ class AgedRestores(Subject):
         simulation, status = self.simulation, self.simulation.get_status(key).get("restore") or {}
         spec, message = simulation.manifests[key]["spec"]["restoreFrom"], status.get("message", "")
         asked = list_entries_for_newest_point(status) if "time" in spec else status.get("missing", ())
+        if any(entry.startswith("commits/") for entry in list_entries_for_newest_point(status)):
+            simulation.violate("a lost commit isn't offered as if it cost only its own records", message)
         if older := _OLDER.search(message):
             simulation.edit(key, {"restoreFrom": {"allowOlderThan": older[1]}})
         elif missing := set(asked) - set(spec.get("allowMissing", ())):
@@ -256,6 +263,7 @@ class AgedRestores(Subject):
             simulation.violate("a restore calls only lost objects damaged", sound)
         is_exact = claims_exactness(status)
         self._check_planned_size(kafka, status)
+        self._check_default_limits(kafka, status)
         for place in point.spans.keys() & simulation.traffic.list_places():
             read = simulation.points.copies[point.commit][place]
             if read.holes and not confirmations:
@@ -270,6 +278,16 @@ class AgedRestores(Subject):
                 self._check_superseded(point, place, copied)
                 if is_exact and not confirmations:
                     self._check_exactness(point, place, copied)
+
+    def _check_default_limits(self, kafka, status):
+        warnings = " ".join(status.get("warnings", ()))
+        original = self.simulation.kafka.topics[CUSTOMERS]
+        restored = kafka.topics[CUSTOMERS]
+        for key in _LIMITS:
+            is_default = key not in original.config and key not in restored.config
+            if is_default and original.setting(key) != restored.setting(key) and key not in warnings:
+                details = f"{key} was {original.setting(key)}, and is {restored.setting(key)}"
+                self.simulation.violate("a restored topic keeps its default limits, or the result warns", details)
 
     def _check_planned_size(self, kafka, status):
         """A topic that comes back without compaction, as under a hold, gets all its updates, whatever Kafka had left.
