@@ -45,7 +45,7 @@ async def open_now(
         ruling = judge_approvals(current, known.record, wanted)
         if ruling.waits is not None:
             return await _wait_for_approval(current, known, follow, step, ruling.waits)
-        approved = await record_approval(current, known, wanted, ruling.approval, known.record.plan)
+        approved = await record_approval(current, known, wanted, ruling.approval, known.recall_plan(current))
 
     successor = step.find_replacement() if isinstance(step, StandbyPass) else ""
     # If another cluster is the primary, the minute lets the user read that, and cancel.

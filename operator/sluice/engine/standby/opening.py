@@ -165,7 +165,8 @@ async def _audit_approval(current: RestorePass, known: KnownStandby, approval: R
     report_broken_glass(context, cluster, approval)
     status = describe_standby(record, {}, StandbyState.PROMOTING)
     status = status.model_copy(update={"approval": approval, "plan_hash": approval.plan_hash})
-    audited = RestoreRecord(RestoreStage.COPYING, record.plan, status, cluster.annotations.get(REQUESTED_BY, ""))
+    requested_by = cluster.annotations.get(REQUESTED_BY, "")
+    audited = RestoreRecord(RestoreStage.COPYING, known.recall_plan(current), status, requested_by)
     left_behind = list(list_left_behind(current.restore_from))
     detail = {"promotion": "Opening", "primary": record.primary_kafka_id, "leftBehind": left_behind}
     await audit_restore_start(current, audited, detail, format_time(context.clock()))

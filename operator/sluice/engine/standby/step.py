@@ -83,6 +83,13 @@ class KnownStandby:
             self.record = record
             self.is_current = True
 
+    def recall_plan(self, current: RestorePass) -> RestorePlan:
+        """The standby's topics as of the last reported restore point, for an audit entry without the archive."""
+        standby = self.recall_status(current).standby
+        until = standby.complete_until if standby else None
+        time = datetime.fromisoformat(until) if until else current.context.clock()
+        return replace(self.record.plan, point_ms=int(time.timestamp() * 1000))
+
     def recall_status(self, current: RestorePass) -> RestoreStatus:
         """The standby's last status, for a reconciliation that doesn't follow the archive."""
         status = self.status or current.cluster.status.restore

@@ -357,6 +357,8 @@ async def test_the_primarys_approvals_are_needed_without_the_archive_too(world, 
     world.merge(CLUSTER, {"metadata": {"annotations": {GLASS_BROKEN_BY: json.dumps(glass)}}})
     assert (await wait_a_minute(world))["phase"] == "Completed"
     assert world.facts.count("GlassBroken") == 1
+    planned = [fact for fact in world.read_facts() if fact["fact"] == "Planned"][-1]
+    assert planned["restore"].endswith(f"as of {waiting['standby']['completeUntil']}")
 
 
 @story
