@@ -32,6 +32,9 @@ async def follow_previous_primary(context: Context, cluster: Cluster, status: Re
         own = context.archives.of_cluster(cluster.key)
         archive = next((found for found in own if found.status.archive_id == status.archive_id), None)
         if archive is None:
+            # After the loss of its bucket, the cluster starts a new archive.
+            if any(found.status.kafka_id == status.kafka_id and found.status.restore_point for found in own):
+                status = update_standby(status, has_restore_point=True)
             # An Archive that has no id yet may turn out to be the right one.
             is_opening = any(found.status.archive_id is None for found in own)
             return status if is_opening else doubt_previous_primary(status, "this cluster has no Archive to check that")

@@ -119,12 +119,12 @@ def _warn_of_unfinished(record: StandbyRecord, names: Sequence[str]) -> list[str
     if partial := [name for name in names if name in record.topics]:
         warnings.append(
             f"this cluster opened before it had copied all archived records of {name_items('topic', partial)}. A"
-            " ReplayJob with source.archive can append the missing records"
+            " ReplayJob can append the missing records, if source.archive.topicId is the previous primary's topic id"
         )
     if missing := [name for name in names if name not in record.topics]:
         warnings.append(
-            f"this cluster opened before it had a copy of {name_items('topic', missing)}. A ReplayJob with"
-            " source.archive can copy the archived records"
+            f"this cluster opened before it had a copy of {name_items('topic', missing)}. A ReplayJob can copy"
+            " the archived records, if source.archive.topicId is the previous primary's topic id"
         )
     return warnings
 

@@ -212,7 +212,7 @@ def describe_unclosed_primary(why: str, archive_owner: str | None) -> PreviousPr
     ]
     if archive_owner is not None:
         sentences.append(
-            f"This cluster isn't archived until you set spec.allowTakeoverFrom: {archive_owner} in its Archive or, if"
+            f"If this cluster isn't archived yet, set spec.allowTakeoverFrom: {archive_owner} in its Archive or, if"
             " the bucket or its root key is lost, create that Archive again with a new bucket"
         )
     sentences.append("Afterwards, remove spec.restoreFrom to end this warning")

@@ -213,7 +213,8 @@ async def test_the_delay_grows_while_the_bucket_is_unreachable(world):
     await advance(world, 1, workers=False)
     assert world.condition(CLUSTER) == ("False", "BucketUnreachable")
     assert read_standby(world)["delaySeconds"] > 300
-    assert read_standby(world)["failoverBlockers"] == [world.message(CLUSTER)]
+    (blocker,) = read_standby(world)["failoverBlockers"]
+    assert blocker.startswith(f"{world.message(CLUSTER)}. To fail over anyway")
 
 
 @story

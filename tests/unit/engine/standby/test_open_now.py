@@ -327,6 +327,22 @@ async def test_when_the_bucket_returns_the_advice_remains_and_leads_to_a_continu
     assert ("close it yourself" in message, "allowTakeoverFrom" in message) == (True, False)
 
 
+@pytest.mark.parametrize("is_own", [True, False])
+@story
+async def test_a_restore_point_in_a_new_bucket_counts_if_it_is_one_of_this_cluster(world, is_own):
+    await start_standby(world)
+    world.bucket().unreachable = True
+    result = await open_now(world)
+    kafka_id = result["kafkaId"] if is_own else "north"
+    status = {"archiveId": "new", "kafkaId": kafka_id, "restorePoint": result["completionTime"]}
+
+    world.merge(*world.find_keys("Archive"), {"status": status})
+    await world.settle(CLUSTER)
+
+    assert read_standby(world)["hasRestorePoint"] == is_own
+    assert "close it yourself" in world.message(CLUSTER)
+
+
 @story
 async def test_without_the_bucket_the_offsets_of_idle_groups_do_not_expire_just_after_the_failover(world):
     await start_standby(world)
