@@ -69,7 +69,8 @@ def encode_record(record: RestoreRecord) -> bytes:
     document = _RECORD.dump_python(record, mode="json")
     standby = document["status"]["standby"]
     if standby is not None:
-        del standby["long_transactions"]  # release 0.4.0 refuses this field, which only applies before a promotion
+        # Earlier releases refuse these fields, which only apply before a promotion.
+        del standby["long_transactions"], standby["lost_on_primary"]
     document["added_to_status"] = {name: document["status"].pop(name) for name in _ADDED_TO_STATUS}
     return json.dumps(document, separators=(",", ":")).encode()
 

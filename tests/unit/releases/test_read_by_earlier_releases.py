@@ -13,6 +13,7 @@ from pydantic import TypeAdapter
 from e2e.support.releases import FOURTH, PREVIOUS
 from sluice.api.standby import PromotionMode
 from sluice.engine.standby.workers import build_standby_assignment
+from sluice.journal.restore_record import RestoreRecords, encode_record
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.record import (
@@ -153,6 +154,20 @@ def test_the_previous_release_reads_the_record_of_a_standby():
     record = replace(record, vanished_groups={"app": VanishedGroup(1000, 2000, {"a": {0: saved}})})
     stored = TypeAdapter(StandbyRecord).dump_json(record).decode()
     assert run_in_release(read, stored) == ((0, 5, 3, 0), True, 9)
+
+
+@story
+async def test_the_previous_release_reads_the_record_of_a_cluster_that_has_failed_over(world):
+    def read(stored):
+        from sluice.journal.restore_record import decode_record
+
+        return decode_record(stored).status.standby.state.value
+
+    await start_standby(world)
+    promote(world, "Failover")
+    await advance(world)
+    record = await RestoreRecords(await world.admin(), lambda: None).read()
+    assert run_in_release(read, encode_record(record)) == "Promoted"
 
 
 async def test_the_previous_release_takes_the_rules_of_topics_in_the_ledger_for_no_replay():
