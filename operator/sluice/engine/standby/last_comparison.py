@@ -12,6 +12,7 @@ from sluice.engine.standby.attempts import FailedAttempt, attempt, attempt_repea
 from sluice.engine.standby.ending import list_archive_warnings
 from sluice.engine.standby.last_commit import read_last_commit, read_late_topics
 from sluice.engine.standby.lost_amendments import find_lost_amendment
+from sluice.engine.standby.lost_records import note_primary_losses
 from sluice.engine.standby.offsets import follow_offsets, renew_group_offsets
 from sluice.engine.standby.overdue_records import warn_of_overdue_records
 from sluice.engine.standby.residency import check_residency, judge_standby_residency
@@ -103,7 +104,9 @@ async def _find_archive_end(step: StandbyPass) -> _ArchiveEnd:
     step.late = await read_late_topics(step, newest, last)
     await learn_broker_settings(step)
     check_residency(step, at_point, step.list_wanted(newest))
-    if not is_replaced:
+    if is_replaced:
+        await note_primary_losses(step)
+    else:
         await note_archive_changes(step, at_point, step.list_wanted(newest))
 
     reached = step.assess(newest).commit

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from typing import Final
 
 from sluice.archive.catalog import Catalog
 from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.summaries import cover_commits
 from sluice.engine.standby.step import StandbyPass
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.archive.commits import RestorePoint
+from sluice.plan.archive.commits import GapCause, PartitionId, RestorePoint
 from sluice.plan.standby.vanished_groups import (
     VanishedGroups,
     list_application_groups,
+    rewind_groups,
     save_last_offsets,
     select_still_vanished,
 )
@@ -44,7 +46,31 @@ async def find_vanished_groups(
             following, later = candidate or following, number
     if last is None or list_application_groups(following):
         return {}
-    return select_still_vanished(save_last_offsets(last, await _read_retention_ms(step)), point)
+    vanished = select_still_vanished(save_last_offsets(last, await _read_retention_ms(step)), point)
+    if not vanished:
+        return {}
+    point_commit = (await step.repository.catalog.read_commit(earlier)).point_commit
+    return rewind_groups(vanished, await _find_accepted_losses(step, point_commit))
+
+
+async def _find_accepted_losses(step: StandbyPass, commit: int) -> dict[PartitionId, int]:
+    """The first lost offset of each partition that was filled after a loss which followed this commit.
+
+    Workers that are behind delay the search for groups, so a person can have accepted a loss before it runs.
+    """
+    record = step.record
+    filled = {record.identify(place): fill.commit for place, fill in record.fills.items() if fill.commit > commit}
+    blocks = cover_commits(commit + 1, max(filled.values(), default=commit))
+    topic_ids = {place.topic_id for place in filled}
+    tree = step.repository.catalog.tree
+    walk = tree.walk(blocks, topic_ids, lambda summary: bool(summary.cut_places), on_damage=lambda *_: None)
+    firsts: dict[PartitionId, int] = {}
+    async with aclosing(walk) as commits:
+        async for later in commits:
+            for gap in later.gaps:
+                if gap.cause is GapCause.REPLACED and later.number <= filled.get(gap.place, 0):
+                    firsts[gap.place] = min(gap.first, firsts.get(gap.place, gap.first))
+    return firsts
 
 
 async def _find_range(catalog: Catalog, point: RestorePoint) -> tuple[int, int]:

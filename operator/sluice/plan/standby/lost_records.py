@@ -7,7 +7,7 @@ loss, which may expire long before somebody decides between the copy and the pri
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -36,11 +36,13 @@ class LossKeptCopy:
     Attributes:
         complete_ms: the time up to which they have all records. None while workers still copy them, or if unknown.
         other_reason: a further reason why the topic isn't a true copy, or an empty string.
+        has_state: the topic contains an application's state.
     """
 
     places: Sequence[TopicPartition]
     complete_ms: int | None
     other_reason: str
+    has_state: bool
 
 
 def list_unaffected_commits(record: StandbyRecord, positions: Positions, audit_topic: str) -> dict[PartitionId, int]:
@@ -122,7 +124,7 @@ def assess_kept_copy(topic: StandbyTopic, positions: Positions, other_reason: st
     is_copying = any(place in positions and not positions[place].note.outdated for place in places)
     times = [loss.complete_ms for loss in topic.losses.values() if loss.complete_ms is not None]
     is_known = not is_copying and len(times) == len(places)
-    return LossKeptCopy(places, min(times) if is_known else None, other_reason)
+    return LossKeptCopy(places, min(times) if is_known else None, other_reason, topic.ends_at_point)
 
 
 def describe_ways_out(copies: Iterable[LossKeptCopy]) -> str:
@@ -135,7 +137,7 @@ def describe_ways_out(copies: Iterable[LossKeptCopy]) -> str:
     )
 
 
-def warn_of_kept_copies(copies: Iterable[LossKeptCopy]) -> list[str]:
+def warn_of_kept_copies(copies: Collection[LossKeptCopy]) -> list[str]:
     """The warnings before and after a failover, one for the copies that are complete until the same time."""
     grouped: dict[tuple[str, str], list[TopicPartition]] = {}
     for copy in copies:
@@ -151,6 +153,12 @@ def warn_of_kept_copies(copies: Iterable[LossKeptCopy]) -> list[str]:
         if other_reason:
             warning += f". Such a topic may also be missing other records, because {other_reason}"
         warnings.append(warning)
+    if with_state := sorted({place.topic for copy in copies if copy.has_state for place in copy.places}):
+        warnings.append(
+            f"the state in {name_items('topic', with_state)} is from before the primary's loss, but the applications'"
+            " offsets in other partitions are newer. After a failover, rebuild that state from the application's input,"
+            " because it is missing the updates since the loss"
+        )
     return warnings
 
 

@@ -78,12 +78,15 @@ def _list_topics(
 def _compare_ends(
     record: StandbyRecord, positions: Positions, point: RestorePoint
 ) -> Iterator[tuple[str, PartitionId, int, int]]:
-    """Each partition with state: its topic's name, its id, the offset up to which it is copied, and the point's end."""
+    """Each partition with state: its topic's name, its id, the offset up to which it is copied, and the point's end.
+
+    A copy that is kept for the primary's loss is left out, because the restore point's offsets belong to another log.
+    """
     state = list_state_topics(point)
     for at_point in point.topics:
         topic = record.topics.get(at_point.name)
         if topic is None or topic.source_id != at_point.topic_id or topic.source_id not in state:
             continue
         for place, end in zip(topic.places, at_point.ends, strict=False):
-            if place in positions:
+            if place in positions and place not in record.losses:
                 yield topic.name, PartitionId(topic.source_id, place.partition), positions[place].offset, end

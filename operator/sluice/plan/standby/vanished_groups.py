@@ -52,7 +52,11 @@ def select_still_vanished(vanished: VanishedGroups, point: RestorePoint) -> Vani
 
 def rewind_to_losses(vanished: VanishedGroups, record: StandbyRecord) -> VanishedGroups:
     """The groups without offsets that the primary has lost, which would skip new records once the loss is accepted."""
-    firsts = {record.identify(place): loss.first or 0 for place, loss in record.losses.items()}
+    return rewind_groups(vanished, {record.identify(place): loss.first or 0 for place, loss in record.losses.items()})
+
+
+def rewind_groups(vanished: VanishedGroups, firsts: Mapping[PartitionId, int]) -> VanishedGroups:
+    """The groups with no offset beyond the first lost one of its partition, which ``firsts`` contains."""
 
     def rewind(topic_id: str, offsets: Mapping[int, SavedOffset]) -> dict[int, SavedOffset]:
         limits = {number: firsts.get(PartitionId(topic_id, number), at.offset) for number, at in offsets.items()}

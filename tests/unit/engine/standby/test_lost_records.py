@@ -13,7 +13,7 @@ from sluice.archive.summaries import cover_commits
 from sluice.engine.standby import map_size
 from sluice.journal import audit, ledger
 from sluice.manifests.names import OFFSET_MAP_TOPIC
-from sluice.plan.archive.amendments import ArchiveExpiry
+from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import GapCause, PartitionId
 from sluice.plan.standby.kept_topics import list_kept_topics
 from sluice.plan.times import format_ms
@@ -30,6 +30,7 @@ from tests.unit.engine.restore.restores import (
     run_workers,
     story,
 )
+from tests.unit.engine.standby.click_counter import CHANGELOG, count_click, start_counting_standby
 from tests.unit.engine.standby.standbys import (
     archive_primary,
     change_handover,
@@ -426,6 +427,51 @@ async def test_groups_that_vanish_with_the_records_skip_nothing_after_the_loss_i
     await follow(world)
     await follow(world)
     assert read_unconsumed(world.kafka, "books") == {("payments", 0): [b"new 0", b"new 1"]}
+
+
+@story
+async def test_vanished_groups_skip_nothing_if_the_loss_is_accepted_while_the_workers_are_behind(world):
+    await copy_payments(world)
+    lose_payments(world, 1, 4)
+    for group in ("billing", "mail", "books"):
+        world.primary.delete_group(group)
+    await archive_primary(world)
+    await advance(world, 1, workers=False)
+    assert read_standby(world)["lostOnPrimary"] == ["payments"]
+    world.kafka.delete_topic("payments")
+    await advance(world, 2, workers=False)
+    assert "keeps the last offsets of groups billing, books, mail" in str((await follow(world))["warnings"])
+    assert read_unconsumed(world.kafka, "books") == {("payments", 0): [b"other"] * 4}
+
+
+@pytest.mark.parametrize("clicks", [0, 9], ids=["a shorter log", "a log that has grown again"])
+@story
+async def test_a_failover_reports_that_a_kept_changelog_is_older_than_the_applications_offsets(world, clicks):
+    primary = await start_counting_standby(world)
+    primary.topics[CHANGELOG].partitions[0].elect_unclean(0)
+    for _ in range(clicks):
+        count_click(primary)
+    await follow(world)
+    promote(world, "Failover")
+    warnings = str((await advance(world))["warnings"])
+    assert f"the state in topic {CHANGELOG} is from before the primary's loss" in warnings
+    assert "newer than the consumer groups' offsets" not in warnings
+
+
+@story
+async def test_a_standby_of_a_replaced_primary_opens_with_the_copy_although_its_operator_had_missed_the_loss(world):
+    await copy_payments(world)
+    lose_payments(world, 0, 9)
+    await archive_primary(world)
+    world.primary.delete_records("payments", 0, 4)
+    await archive_primary(world)
+    await run_workers(world)
+    world.primary.cluster_id = "north"
+    await (await open_bucket(world)).catalog.amend(NewTimeline(2, "north", 1))
+    await archive_primary(world)
+    world.merge(CLUSTER, {"spec": {"restoreFrom": None}})
+    assert (await advance(world, 30, workers=False))["phase"] == "Abandoned"
+    check_kept(world)
 
 
 @story
