@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.ages.traffic import DAY
-from tests.support.copy_script import parse_loop, play_loop, read_copy_script
+from tests.support.copy_script import COMMAND_STARTS, parse_loop, play_loop, read_copy_script
 
 _LONGEST_DELAY = DAY
 _FOLDERS = ("amendments/", "commits/", "keys/", "listings/", "packs/", "summaries/")
@@ -84,7 +84,7 @@ class BucketJournal(Subject):
         return BucketCopy(objects, self._list_created(end))
 
     def run_guides_script(self, chance):
-        """The objects of the bucket and of its copy after a run of the guide's script. None if no run was drawn.
+        """The bucket's objects at the last command of the guide's script, and the copy. None if no run was drawn.
 
         The run starts with a complete copy of an earlier day, shortly before a recent change of amendments or keyrings.
         """
@@ -95,11 +95,15 @@ class BucketJournal(Subject):
         start = max(self._first, chance.choice(changes) - chance.choice((2, 8, 30)))
         copy = self._replay(self._writes[: self._count_writes_before(self._writes[start].time - _LONGEST_DELAY)])
         original = self._replay(self._writes[:start])
+        if "archive.json" not in original:  # the script stops before its loop
+            return None
         later = iter(self._writes[start:])
-        for _ in play_loop(parse_loop(read_copy_script()), original, copy):
+        for moment in play_loop(parse_loop(read_copy_script()), original, copy):
+            if moment == COMMAND_STARTS:
+                at_last_check = dict(original)
             for write in islice(later, chance.choice(_WRITES_IN_A_MOMENT)):
                 _apply(original, write)
-        return original, copy
+        return at_last_check, copy
 
     def _draw_event(self, chance):
         """The index of a write. Each folder has the same chance, however rarely it changes."""
