@@ -612,6 +612,15 @@ def test_a_failover_that_times_out_prints_a_command_that_only_adds_open_now(regi
     assert regions.promote == OPEN_NOW
 
 
+def test_open_now_is_not_offered_while_the_standbys_own_kafka_is_down(regions):
+    down = "the standby's Kafka cluster isn't available"
+    regions.change(report(failoverBlockers=[down]))
+    regions.change({"status": {"conditions": [make_condition("Ready", "False", "KafkaUnreachable", down)]}})
+    regions.later = [{}]
+    printed = run("standby failover west --reason INC-1 --timeout 0", 3).stderr
+    assert (down in printed, "--open-now" in printed) == (True, False)
+
+
 def test_a_switchover_is_never_offered_to_open_now(regions):
     regions.later = [report_stall()]
     assert "--open-now" not in run("standby switchover west", 1).stderr
@@ -698,6 +707,12 @@ def test_a_failover_that_ends_as_an_independent_copy_is_no_success(regions):
     printed = run("standby failover west --reason INC-1 --open-now", 3)
     assert printed.stdout == "west: north is the primary\n"
     assert "warning: use north\nwest is open as an independent copy" in printed.stderr
+
+
+def test_a_cancellation_that_is_too_late_for_an_independent_copy_does_not_claim_that_the_standby_remains(regions):
+    regions.change(request(OPEN_NOW) | report(state="Promoting", promotion="Failover"))
+    regions.later = [{"status": {"restore": {"phase": "Abandoned", "message": "north is first", "standby": None}}}]
+    assert "too late to cancel, because west has already opened" in run("standby cancel west", 1).stderr
 
 
 KEPT = "this cluster has kept its copy of orders-0, which is complete until 2027-01-01T09:00:00Z"

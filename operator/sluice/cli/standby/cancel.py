@@ -72,6 +72,11 @@ async def _cancel_on_standby(kube: Kube, cluster: Cluster, dry_run: bool, second
     )
     if objects.is_promoted(cluster):
         fail(_explain_too_late(cluster.name))
+    if objects.is_independent_copy(cluster):
+        fail(
+            f"it is too late to cancel, because {cluster.name} has already opened as an independent copy. It isn't the"
+            " primary, so make sure that no client uses it by accident"
+        )
     if objects.find_requested_promotion(cluster) is not None:
         fail("spec.restoreFrom.promote was set again. If the field is in Git, remove it there")
     if not _is_cancelled(cluster):

@@ -34,6 +34,11 @@ def is_promoted(cluster: Cluster) -> bool:
     return (standby := get_standby(cluster)) is not None and standby.state is StandbyState.PROMOTED
 
 
+def is_independent_copy(cluster: Cluster) -> bool:
+    """Whether the standby has opened without becoming the primary, as it does if another cluster was first."""
+    return cluster.status.restore is not None and cluster.status.restore.phase is RestorePhase.ABANDONED
+
+
 def is_opening(cluster: Cluster) -> bool:
     """Whether the cluster is still a standby, although its ``restoreFrom`` was removed."""
     return cluster.spec.restore_from is None and get_standby(cluster) is not None and not is_promoted(cluster)

@@ -15,7 +15,7 @@ from pydantic import ValidationError
 from sluice.api.base import ConditionType, describe_problem
 from sluice.api.objects import Cluster, find_condition
 from sluice.api.reasons import Reason
-from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.restore import RestoreStatus
 from sluice.api.standby import MOST_LISTED, Promotion, PromotionMode, StandbyState, StandbyStatus
 from sluice.cli.kubernetes import get_resource, wait_for_resource, with_kubernetes
 from sluice.cli.node.request import explain_interruption
@@ -73,9 +73,13 @@ class PromotionFlags:
         return [f"To keep waiting, run this command again. To cancel the request, run: {cancel}"]
 
     def offer_open_now(self, cluster: Cluster) -> str | None:
-        """The way out of the requested failover; None if another promotion is requested, or if it opens now anyway."""
+        """The way out of the requested failover; None if no failover is requested, or if the flag would not help."""
         request = objects.find_requested_promotion(cluster)
         if request is None or request.mode is not PromotionMode.FAILOVER or opens_now(request):
+            return None
+        ready = find_condition(cluster, ConditionType.READY)
+        # The confirmation would only take effect when Kafka is back, and then keep the workers from catching up.
+        if ready is not None and ready.reason == Reason.KAFKA_UNREACHABLE:
             return None
         command = self.format_command(cluster, "standby", "failover", "--open-now")
         return f"To open the standby with the records that it has, even if topics are incomplete, run: {command}"
@@ -182,7 +186,7 @@ def _report_pending_request(cluster: Cluster, pending: Promotion, flags: Promoti
 
 async def _finish(kube: Kube, cluster: Cluster, flags: PromotionFlags) -> int:
     code = _report_outcome(cluster, flags)
-    if objects.is_promoted(cluster) or _is_independent_copy(cluster):
+    if objects.is_promoted(cluster) or objects.is_independent_copy(cluster):
         await wait_for_users(kube, cluster, flags.seconds)
     return code
 
@@ -381,16 +385,11 @@ def _is_withdrawn(cluster: Cluster) -> bool:
     return objects.is_spec_processed(cluster) and objects.find_requested_promotion(cluster) is None and not is_running
 
 
-def _is_independent_copy(cluster: Cluster) -> bool:
-    """Whether the standby has opened without becoming the primary, as it does if another cluster was first."""
-    return cluster.status.restore is not None and cluster.status.restore.phase is RestorePhase.ABANDONED
-
-
 def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
     """Print whether the promotion has finished, was cancelled, is stalled or continues; return the exit code."""
     restore = cluster.status.restore
     standby = objects.get_standby(cluster)
-    if restore is not None and _is_independent_copy(cluster):
+    if restore is not None and objects.is_independent_copy(cluster):
         _print_result(cluster, restore)
         return print_note(f"{cluster.name} is open as an independent copy, and hasn't become the primary", INCOMPLETE)
     if restore is None or standby is None:
