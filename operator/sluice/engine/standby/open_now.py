@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from sluice.api.restore import RestorePhase
+from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import Promotion, PromotionMode, StandbyState
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.standby.approvals import judge_approvals, remember_primary_approvals
@@ -48,12 +48,16 @@ async def open_now(
         approved = await record_approval(current, known, wanted, ruling.approval, known.recall_plan(current))
 
     successor = step.find_replacement() if isinstance(step, StandbyPass) else ""
+    why_unread = step.why if isinstance(step, FailedAttempt) else ""
+    # This comes first, so that the status shows the failover even if an error interrupts its last steps.
+    known.status = _describe_promoting(
+        current, known, approved, describe_last_minute(known.record, why_unread, successor)
+    )
     # If another cluster is the primary, the minute lets the user read that, and cancel.
     is_ready = not successor and await _has_all_records(step)
     if is_ready or is_minute_over(approved.request, current.context.archives.read_clock_ms()):
         return await abandon_standby(current, known, workers, step, is_failover=True)
-    why_unread = step.why if isinstance(step, FailedAttempt) else ""
-    return _report_last_minute(current, known, approved, describe_last_minute(known.record, why_unread, successor))
+    return RestoreReport(known.status)
 
 
 async def _wait_for_approval(
@@ -94,15 +98,16 @@ async def _has_reached_last_commit(step: StandbyPass) -> bool:
     return newest is not None and step.assess(newest).has_reached(last.number)
 
 
-def _report_last_minute(
+def _describe_promoting(
     current: RestorePass, known: KnownStandby, approved: ApprovedPromotion, message: str
-) -> RestoreReport:
+) -> RestoreStatus:
+    """The standby's last status may be hours old, and the commands take an old delay for a stopped operator."""
+    status = report_interruption(known.recall_status(current), message)
     status = update_standby(
-        report_interruption(known.recall_status(current), message),
+        report_standby_interruption(status, message, current.context.clock()),
         state=StandbyState.PROMOTING,
         promotion=PromotionMode.FAILOVER,
         failover_blockers=None,
     )
     fields = {"phase": RestorePhase.RUNNING, "plan_hash": approved.request.id, "approval": approved.approval}
-    known.status = status.model_copy(update=fields)
-    return RestoreReport(known.status)
+    return status.model_copy(update=fields)
