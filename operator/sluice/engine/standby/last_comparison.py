@@ -138,6 +138,7 @@ async def _examine_with_archive(step: StandbyPass, found: _ArchiveEnd) -> Forced
         behind=[*found.lagging, *without_tail],
         forbidden=step.residency.forbidden,
         late=step.late,
+        last=found.last,
         newest=newest,
         applied=applied,
         has_set_groups=not why_unset,

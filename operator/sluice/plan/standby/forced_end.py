@@ -9,6 +9,7 @@ from typing import Final
 
 from sluice.api.restore import RestoreStatus
 from sluice.api.standby import PreviousPrimary, PromotionMode, StandbyState
+from sluice.plan.archive.application_topics import list_state_topics
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, RestorePoint
 from sluice.plan.archive.open_transaction_delays import warn_of_held_back
 from sluice.plan.kafka_types import TopicPartition
@@ -20,7 +21,12 @@ from sluice.plan.standby.late_topics import LateTopics
 from sluice.plan.standby.progress import StandbyProgress, assess_progress
 from sluice.plan.standby.promotion import list_given_up
 from sluice.plan.standby.record import ForcedEnd, StandbyRecord
-from sluice.plan.standby.state_topics import list_newer_state, warn_of_newer_state, warn_of_unmatched_state
+from sluice.plan.standby.state_topics import (
+    list_newer_state,
+    warn_of_newer_state,
+    warn_of_omitted_state,
+    warn_of_unmatched_state,
+)
 from sluice.plan.standby.status import describe_standby, update_standby
 from sluice.plan.standby.tail import list_position_ends
 from sluice.plan.standby.takeover import name_successor
@@ -38,6 +44,7 @@ class LastComparison:
     Attributes:
         behind: the topics that are filled, but don't have all archived records.
         forbidden: the topics that their residency doesn't allow here.
+        last: the primary's last archive commit.
         newest: the primary's last restore point.
         applied: the restore point that all following partitions have reached, unless it has expired.
         has_set_groups: the groups have got the offsets of ``applied``.
@@ -48,6 +55,7 @@ class LastComparison:
     behind: Collection[str]
     forbidden: Collection[str]
     late: LateTopics
+    last: ArchiveCommit
     newest: NumberedPoint
     applied: NumberedPoint | None
     has_set_groups: bool
@@ -90,12 +98,15 @@ def end_with_archive(
     late = found.late.select_copied({name: len(topic.fills) for name, topic in record.topics.items()})
     incomplete = {*unfinished, *found.forbidden, *progress.list_differing(), *late.unfinished, *late.left_out}
     incomplete.update(list_given_up(record))
-    own_warnings = [*_warn_of_unfinished(record, unfinished), *progress.list_warnings(), *late.list_warnings()]
+    own_warnings = _warn_of_unfinished(record, unfinished, found.newest.point)
+    own_warnings += [*progress.list_warnings(), *late.list_warnings()]
 
     applied = found.applied
     if applied is not None and found.has_set_groups:
         incomplete.update(list_newer_state(record, positions, applied.point))
         own_warnings += [*warn_of_newer_state(record, positions, applied.point), *warn_of_held_back(applied.point)]
+        finished = {place: position for place, position in positions.items() if place.topic not in unfinished}
+        own_warnings += warn_of_omitted_state(record, finished, applied.point, found.last)
     else:
         incomplete.update(record.list_state_topics())
         own_warnings += warn_of_unmatched_state(record)
@@ -114,17 +125,27 @@ def end_with_archive(
     )
 
 
-def _warn_of_unfinished(record: StandbyRecord, names: Sequence[str]) -> list[str]:
+def _warn_of_unfinished(record: StandbyRecord, names: Sequence[str], point: RestorePoint) -> list[str]:
+    """The groups read the input of missing state again, so a replay of that state would apply the input twice."""
+    state_ids = list_state_topics(point)
+    with_state = {topic.name for topic in point.topics if topic.topic_id in state_ids}.intersection(names)
+    replayable = [name for name in names if name not in with_state]
     warnings = []
-    if partial := [name for name in names if name in record.topics]:
+    if partial := [name for name in replayable if name in record.topics]:
         warnings.append(
             f"this cluster opened before it had copied all archived records of {name_items('topic', partial)}. A"
             " ReplayJob can append the missing records, if source.archive.topicId is the previous primary's topic id"
         )
-    if missing := [name for name in names if name not in record.topics]:
+    if missing := [name for name in replayable if name not in record.topics]:
         warnings.append(
             f"this cluster opened before it had a copy of {name_items('topic', missing)}. A ReplayJob can copy"
             " the archived records, if source.archive.topicId is the previous primary's topic id"
+        )
+    if with_state:
+        warnings.append(
+            f"this cluster opened before it had copied all archived state of {name_items('topic', sorted(with_state))}."
+            " State has to match the consumer groups' offsets, so don't replay the missing records. If such a topic is"
+            " missing or was still being filled, rebuild the state from the application's input"
         )
     return warnings
 
@@ -221,7 +242,8 @@ def warn_of_unread_archive(why: str) -> str:
     """The warning of a standby that has opened without reading its archive."""
     return (
         "the standby was opened without the archive's last records, so any topic may be incomplete, and new topics may"
-        f" be missing. Repeat recent Erasures, revocations and holds here. Sluice couldn't read the archive: {why}"
+        " be missing. Repeat recent Erasures and revocations here, and apply all RetentionHolds of the primary, however"
+        f" old they are. Sluice couldn't read the archive: {why}"
     )
 
 

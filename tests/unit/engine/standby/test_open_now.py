@@ -7,15 +7,19 @@ from unittest.mock import patch
 
 import pytest
 
+from sluice.api.restore import RestoreStatus
 from sluice.archive.chain import commit_name
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import KeyManagerUnreachableError
 from sluice.archive.handovers import HandoverChains, handover_name
+from sluice.engine.standby import forced_end
 from sluice.journal import ledger
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.approval import GLASS_BROKEN_BY, REQUESTED_BY
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import PartitionId
+from sluice.plan.browse.standby_view import summarise_standby
 from sluice.plan.standby.handover import PrimaryReport
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
@@ -163,6 +167,31 @@ async def test_without_workers_only_the_topics_that_are_behind_are_incomplete_an
 
 
 @story
+async def test_the_result_offers_a_replay_of_missing_input_but_not_of_state_that_would_then_be_counted_twice(world):
+    primary = await start_counting_standby(world)
+    count_click(primary)
+    await archive_primary(world)
+
+    of_input, of_state = (await open_now(world))["warnings"]
+
+    assert "records of topic clicks. A ReplayJob" in of_input
+    assert (CHANGELOG in of_state, "don't replay" in of_state) == (True, True)
+
+
+@story
+async def test_state_that_is_archived_after_the_last_restore_point_gets_the_warning_of_a_plain_failover(world):
+    primary = await start_counting_standby(world)
+    count_click(primary)
+    await archive_without_point(world)
+    await run_workers(world)
+
+    result = await open_now(world)
+
+    assert f"the archive has later records of topic {CHANGELOG}" in "".join(result["warnings"])
+    assert (list_client_topics(result), finish_counting(world.kafka)) == ([], 2)
+
+
+@story
 async def test_a_group_does_not_pass_input_whose_state_is_archived_but_was_not_copied(world):
     primary = await start_counting_standby(world)
     count_click(primary)
@@ -275,7 +304,7 @@ async def test_without_its_archive_a_standby_opens_and_says_how_to_close_the_pri
     check_copy(world)
     assert world.kafka.topics["orders"].config == primary.topics["orders"].config
     assert list_client_topics(result) == ["orders"]
-    assert "Repeat recent Erasures, revocations and holds here" in result["warnings"][-1]
+    assert "Repeat recent Erasures and revocations here, and apply all RetentionHolds" in result["warnings"][-1]
     assert f"written after {result['standby']['groupsTime']} may be missing" in result["message"]
     previous = result["standby"]["previousPrimary"]
     assert (previous["state"], "close it yourself" in previous["message"]) == ("MayBeOpen", True)
@@ -574,6 +603,35 @@ async def test_if_another_cluster_has_replaced_the_primary_the_standby_opens_as_
 
 
 @story
+async def test_the_status_of_the_minute_is_current_although_the_standby_stopped_following_long_ago(world):
+    await start_standby(world)
+    await change_handover(world, taken_over_by="north")
+    await pass_time(world, 3600)
+    await advance(world, 1, workers=False)
+    request_open_now(world)
+
+    result = await advance(world, 1, workers=False)
+
+    assert "north has already replaced" in result["message"]
+    # The command prints a status that it takes for outdated as a stopped operator, without the message.
+    assert not summarise_standby(RestoreStatus.model_validate(result), world.now).stale
+
+
+@story
+async def test_a_failover_that_is_interrupted_after_its_point_of_no_return_does_not_look_cancelled(world):
+    await start_standby(world)
+    request_open_now(world)
+
+    with patch.object(forced_end, "open_topics", side_effect=KafkaUnreachableError("a broker is restarting")):
+        await advance(world, 1, workers=False)
+        change_restore_from(world, promote=None)
+        standby = (await advance(world, 1, workers=False))["standby"]
+
+    assert (standby["state"], standby.get("promotion")) == ("Promoting", "Failover")
+    assert (await advance(world, 1, workers=False))["phase"] == "Completed"
+
+
+@story
 async def test_a_passing_error_of_the_bucket_does_not_leave_the_primary_open(world):
     await start_standby(world)
     world.bucket().delayed_prefix = "handovers/"
@@ -645,7 +703,7 @@ async def test_the_operator_may_die_after_any_write(world, lives):
 
     result = await wait_a_minute(world)
 
-    assert (list_client_topics(result), len(result["warnings"])) == (["clicks", CHANGELOG], 1)
+    assert (list_client_topics(result), len(result["warnings"])) == (["clicks", CHANGELOG], 2)
     assert (finish_counting(world.kafka), await is_promotion_in_bucket(world)) == (1, True)
     assert world.facts.count("Completed") == 1
 
