@@ -7,6 +7,7 @@ from dataclasses import replace
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.standby import Promotion
 from sluice.engine.restore.step import RestorePass
+from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.engine.runtime.topic_policies import approvals_for
 from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.journal.audit_entries import AuditEntry, AuditFact
@@ -57,8 +58,15 @@ async def remember_primary_approvals(step: StandbyPass) -> None:
 
 
 def count_needed_approvals(current: RestorePass, record: StandbyRecord) -> int:
-    """The most that a policy of either cluster requires. Raises `ClusterNotReadyError` if a policy is unknown."""
-    return max(approvals_for(current.context, current.cluster, record.topics), record.primary_approvals)
+    """The most that a policy of either cluster requires. Raises `WaitingError` if a policy is unknown."""
+    try:
+        return max(approvals_for(current.context, current.cluster, record.topics), record.primary_approvals)
+    except ClusterNotReadyError as error:
+        message = (
+            f"Sluice can't find out which approvals a promotion needs: {error.message.rstrip('.')}. Correct that"
+            " MessagingCluster first, because even openNow and a break-glass override have to wait for it"
+        )
+        raise WaitingError(error.reason, message) from error
 
 
 def judge_approvals(current: RestorePass, record: StandbyRecord, wanted: Promotion) -> ApprovalRuling:

@@ -10,7 +10,7 @@ from sluice.archive.chain import parse_commit_name
 from sluice.archive.errors import ArchiveKeyError
 from sluice.archive.root_keys import SecretRootKey
 from sluice.engine.restore.step import RestorePass, block_restore
-from sluice.engine.runtime.errors import ClusterNotReadyError, UserError
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.standby.approvals import count_needed_approvals
 from sluice.engine.standby.lost_amendments import find_lost_amendment
 from sluice.engine.standby.step import StandbyPass
@@ -54,8 +54,8 @@ async def list_blockers(step: StandbyPass, progress: StandbyProgress, until: str
         refusals.append(str(lost_amendment))
     try:
         count_needed_approvals(step.current, step.record)
-    except ClusterNotReadyError as error:
-        refusals.append(f"Sluice can't find out which approvals a promotion needs: {error.message}")
+    except WaitingError as error:
+        refusals.append(error.message)
 
     damage = ask_for_damage(spec, step.needed_positions)
     switchover_obstacles = _list_switchover_obstacles(step)

@@ -92,6 +92,8 @@ async def finish_forced_end(
         if isinstance(outcome, FailedAttempt):
             previous_primary = describe_unclosed_primary(forced_end.UNRECORDED, known.record.primary_kafka_id)
             warnings.append(forced_end.warn_of_unrecorded_failover(outcome.why))
+            # The primary may go on accepting records for any topic, and nobody is going to count them.
+            end = replace(end, incomplete=tuple(sorted({*end.incomplete, *known.record.topics})))
         elif isinstance(outcome, PreviousPrimary):
             previous_primary = outcome
         else:

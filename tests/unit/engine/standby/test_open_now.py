@@ -407,6 +407,21 @@ async def test_the_primarys_approvals_are_needed_without_the_archive_too(world, 
 
 
 @story
+async def test_an_unreadable_policy_of_the_same_kafka_cluster_blocks_until_it_is_corrected_as_the_message_says(world):
+    await start_standby(world)
+    external = {"bootstrapServers": ["kafka:9092"]}
+    other = world.put("MessagingCluster", "other", {"external": external, "replayPolicy": {"approvals": "many"}})
+    world.merge(other, {"status": {"clusterId": world.kafka.cluster_id}})
+    request_open_now(world)
+
+    message = (await wait_a_minute(world))["message"]
+
+    assert ("other isn't ready" in message, "Correct that MessagingCluster first" in message) == (True, True)
+    world.merge(other, {"spec": {"replayPolicy": None}})
+    assert (await wait_a_minute(world))["phase"] == "Completed"
+
+
+@story
 async def test_the_approval_of_a_plain_failover_does_not_cover_open_now(world):
     await start_standby(world, replayPolicy={"approvals": 0}, annotations={REQUESTED_BY: "ann"})
     await change_handover(world, primary=PrimaryReport(approvals=1))
@@ -777,5 +792,6 @@ async def test_if_the_bucket_rejects_the_promotion_the_result_has_the_cause_and_
 
     result = await open_now(world)
 
+    assert list_client_topics(result) == ["orders"], "the command exits with 3 only if a topic is listed"
     assert result["warnings"][0].startswith("you have to close the previous primary, because Sluice couldn't record")
     assert "close it yourself" in result["standby"]["previousPrimary"]["message"]
