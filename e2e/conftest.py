@@ -34,7 +34,7 @@ GROUPS = {
     "canary": ("canary",),
     "trio": ("chaos", "idempotence", "lost_disk", "lost_machine", "node_died", "quickstart", "rolling", "runbooks"),
     "solo": (),
-    "disaster": ("disaster", "switchover"),
+    "disaster": ("disaster", "lost_registry", "switchover"),
     "move_in": ("move_in",),
     "identity": ("identity", "lost_namespace"),
     "controllers": ("controllers",),
@@ -139,6 +139,15 @@ def space(request: pytest.FixtureRequest, environment: Environment) -> Iterator[
     name = f"e2e-{story}-{secrets.token_hex(2)}"
     yield _namespace(environment.kubectl, name)
     environment.kubectl.delete("namespace", name, wait=False)
+
+
+@pytest.fixture
+def standby_namespace(space: Kubectl) -> Iterator[str]:
+    """A second namespace for one test, which represents another region."""
+    name = f"{space.namespace}-west"
+    space.apply(objects.namespace(name))
+    yield name
+    space.delete("namespace", name, wait=False)
 
 
 @pytest.fixture(scope="session")

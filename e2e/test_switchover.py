@@ -25,14 +25,6 @@ from tests.support.docs import ROOT, shell_lines
 
 
 @pytest.fixture
-def standby_namespace(space: Kubectl) -> Iterator[str]:
-    name = f"{space.namespace}-west"
-    space.apply(objects.namespace(name))
-    yield name
-    space.delete("namespace", name, wait=False)
-
-
-@pytest.fixture
 def rehearsal_namespace(space: Kubectl) -> Iterator[str]:
     name = f"{space.namespace}-rehearsal"
     space.apply(objects.namespace(name))

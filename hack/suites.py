@@ -228,6 +228,8 @@ SUITES: Final = (
             "following": _integration("standby/"),
             "promotions": _integration("standby/test_moving_in.py", "standby/test_promotions.py"),
             "scenarios": _scenarios("test_switchover.py"),
+            "lost-logs": _integration("standby/test_lost_logs.py"),
+            "lost-registry": _scenarios("test_lost_registry.py"),
         },
     ),
     _in_parts(

@@ -1,7 +1,8 @@
 """A mutating webhook that adds a sidecar, proxy variables and a label to every pod, as meshes and policies do.
 
 It runs as a script in a pod of the operator's image, with its certificate beside it. ``IMAGE`` is the
-sidecar's image, and ``EXEMPT`` becomes ``NO_PROXY``.
+sidecar's image, and ``EXEMPT`` becomes ``NO_PROXY``. At the path ``WITHOUT_IMAGES``, it instead gives every pod
+images that no Kubernetes node has.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ SIDECAR: Final = "mesh"
 LABEL: Final = "example.com/injected"
 PROXY: Final = "http://127.0.0.1:9"
 """Nothing listens there."""
+WITHOUT_IMAGES: Final = "/without-images"
 
 
 def make_patch(pod: dict[str, Any], image: str, no_proxy: str) -> list[dict[str, Any]]:
@@ -39,6 +41,19 @@ def make_patch(pod: dict[str, Any], image: str, no_proxy: str) -> list[dict[str,
     for container in (*spec["containers"], *spec.get("initContainers", ())):
         container["env"] = [*container.get("env", ()), *added]
     spec["containers"].insert(0, sidecar)
+    return _replace_spec(pod, spec)
+
+
+def make_patch_without_images(pod: dict[str, Any]) -> list[dict[str, Any]]:
+    """The JSON patch after which a pod can't get its images. The kubelet contacts no registry for them."""
+    spec = pod["spec"]
+    for container in spec["containers"]:
+        container["image"] += "-lost"
+        container["imagePullPolicy"] = "Never"
+    return _replace_spec(pod, spec)
+
+
+def _replace_spec(pod: dict[str, Any], spec: dict[str, Any]) -> list[dict[str, Any]]:
     return [
         {"op": "replace", "path": "/spec", "value": spec},
         {"op": "add", "path": "/metadata/labels", "value": {**pod["metadata"].get("labels", {}), LABEL: "true"}},
@@ -49,15 +64,18 @@ class InjectionHandler(BaseHTTPRequestHandler):
     """Answers AdmissionReviews."""
 
     def do_POST(self) -> None:
-        """Let the pod in, with the additions."""
+        """Let the pod in, with the changes."""
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         request = review.pop("request")
-        patch = json.dumps(make_patch(request["object"], os.environ["IMAGE"], os.environ["EXEMPT"]))
+        if self.path.startswith(WITHOUT_IMAGES):
+            patch = make_patch_without_images(request["object"])
+        else:
+            patch = make_patch(request["object"], os.environ["IMAGE"], os.environ["EXEMPT"])
         review["response"] = {
             "uid": request["uid"],
             "allowed": True,
             "patchType": "JSONPatch",
-            "patch": base64.b64encode(patch.encode()).decode(),
+            "patch": base64.b64encode(json.dumps(patch).encode()).decode(),
         }
         answer = json.dumps(review).encode()
         self.send_response(200)

@@ -55,7 +55,7 @@ def install_other_product(space: Kubectl, name: str) -> Iterator[None]:
 
 
 @contextmanager
-def inject_into_pods(kubectl: Kubectl, namespaces: Sequence[str]) -> Iterator[None]:
+def inject_into_pods(kubectl: Kubectl, namespaces: Sequence[str], path: str = "/") -> Iterator[None]:
     """Run ``injector`` in a namespace of its own, and have it change every new pod of ``namespaces``."""
     home, now = kubectl.within(_NAME), datetime.now(UTC)
     authority = make_authority(_NAME, now)
@@ -68,11 +68,11 @@ def inject_into_pods(kubectl: Kubectl, namespaces: Sequence[str]) -> Iterator[No
         home.wait("serviceaccount", "default", lambda body: body is not None)
         home.apply([_make("v1", "Secret", _NAME, stringData=files), _make("v1", "Service", _NAME, spec=service), pod])
         home.wait_ready("pod", _NAME)
-        kubectl.apply(_make_webhook(namespaces, authority.cert_pem))
+        kubectl.apply(_make_webhook(namespaces, path, authority.cert_pem))
         trial = ("create", "--dry-run=server", "--output=yaml", "-f", "-")
         wait_until(
             lambda: injector.LABEL in kubectl.within(namespaces[0]).attempt(*trial, stdin=documents(pod)).stdout,
-            "pods get a sidecar",
+            "new pods are changed",
             every=1,
         )
         yield
@@ -113,13 +113,13 @@ def _make_injector_pod(services: str) -> Body:
     return _make("v1", "Pod", _NAME, spec=spec)
 
 
-def _make_webhook(namespaces: Sequence[str], ca_pem: str) -> Body:
+def _make_webhook(namespaces: Sequence[str], path: str, ca_pem: str) -> Body:
     chosen = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": list(namespaces)}
     webhook = {
         "name": "inject.example.com",
         "admissionReviewVersions": ["v1"],
         "clientConfig": {
-            "service": {"name": _NAME, "namespace": _NAME},
+            "service": {"name": _NAME, "namespace": _NAME, "path": path},
             "caBundle": base64.b64encode(ca_pem.encode()).decode(),
         },
         "failurePolicy": "Fail",

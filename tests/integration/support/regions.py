@@ -114,13 +114,13 @@ class Region:
         world.index.put(await world.body(self.archive))
         return await world.context.archives.open(world.context.archives.find(world.namespace, ARCHIVE))
 
-    async def run_command(self, *arguments: str) -> str:
-        """Run ``kubectl sluice`` in the region's namespace, and return its output."""
+    async def run_command(self, *arguments: str, exit_code: int = 0) -> str:
+        """Run ``kubectl sluice`` in the region's namespace, check its exit code, and return its output."""
         log = self.folder / "command.log"
         log.unlink(missing_ok=True)
         environment = os.environ | {"KUBECONFIG": str(self.world.kubeconfig)}
         process = Process([*SLUICE, *arguments, "-n", self.world.namespace], log, environment)
-        assert await asyncio.to_thread(process.wait, PATIENCE) == 0, process.tail()
+        assert await asyncio.to_thread(process.wait, PATIENCE) == exit_code, process.tail()
         return log.read_text()
 
     async def read_client_config(self) -> clients.Config:
