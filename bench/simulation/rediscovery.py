@@ -23,6 +23,7 @@ from tests.simulation.simulation import Simulation
 
 RELEASE_0_3: Final = "a59a791f"
 RELEASE_0_4: Final = "6dc17d0b"
+RELEASE_0_5: Final = "b091b28b"
 _CODEC: Final = "operator/sluice/kafka/records/libcodec.so"
 _MOST_HISTORIES: Final = 100
 """The largest number of histories for each theme."""

@@ -1,4 +1,4 @@
-"""``python -m bench.standby.histories``: drawn histories of a standby, on this package and on that of release 0.4.0.
+"""``python -m bench.standby.histories``: drawn histories of a standby, on this package and on earlier releases.
 
 The exit code is 1 if a figure misses its goal.
 """
@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from bench.common import keep_part
 from bench.simulation import histories
-from bench.simulation.rediscovery import RELEASE_0_4, Symptom, rediscover
+from bench.simulation.rediscovery import RELEASE_0_4, RELEASE_0_5, Symptom, rediscover
 from bench.standby.results import AT_LEAST, list_missed
 
 _RESULTS: Final = histories.ROOT / "bench" / "results" / "standby.json"
@@ -20,6 +20,8 @@ _SERIES: Final = histories.HistorySeries(3_000_001, 20, ("--theme", "standby"))
 _POSSIBLE: Final = "^a promotion that is reported as possible succeeds(?s:.*)"
 _LOST: Final = "^no standby loses a copy that it can't get back"
 _TAKEN: Final = "^no cluster takes the archive unasked"
+_KEPT: Final = "^a loss on the primary never removes a committed record .*: DeleteTopics in shop-.* has removed "
+_SOME: Final = r"[1-9]\d*"
 DEFECTS_OF_0_4: Final = {
     "a reopened primary is still reported as closed": (
         "^two clusters are never both open while a status denies it: .*its previous primary is closed"
@@ -39,6 +41,15 @@ DEFECTS_OF_0_4: Final = {
     ),
 }
 """Each defect, and the text of the failed check by which it is recognized. The checks don't use this table."""
+_DEFECTS_OF_0_5: Final = {
+    "the standby deletes its copy of a log that the primary has lost": f"{_KEPT}{_SOME} records .* and 0 that it still",
+    "the standby deletes groups that the primary has lost": "^the groups keep their offsets .*became None",
+    "a few lost records make the standby delete a whole topic": f"{_KEPT}{_SOME} records .* and {_SOME} that it still",
+}
+_RELEASES: Final = {
+    "rediscovered": (RELEASE_0_4, DEFECTS_OF_0_4),
+    "rediscovered_in_0_5": (RELEASE_0_5, _DEFECTS_OF_0_5),
+}
 
 
 def _list_figures(total: Mapping[str, Any]) -> dict[str, float]:
@@ -46,6 +57,7 @@ def _list_figures(total: Mapping[str, Any]) -> dict[str, float]:
         "histories": total["histories"],
         "failed_histories": histories.count_violations(total),
         "findings_rediscovered": len(total["rediscovered"]["defects"]),
+        "losses_rediscovered": len(total["rediscovered_in_0_5"]["defects"]),
     }
 
 
@@ -53,13 +65,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Add histories to those of earlier runs. The file keeps what it has of the benchmark's other parts."""
     parser = argparse.ArgumentParser(prog="python -m bench.standby.histories", description=__doc__)
     histories.add_arguments(parser.add_argument_group(histories.PART), int(AT_LEAST["histories"]))
-    parser.add_argument("--rediscover", action="store_true", help="look for the known defects of release 0.4.0 again")
+    parser.add_argument("--rediscover", action="store_true", help="look for the earlier releases' known defects again")
     parser.add_argument("--output", type=Path, default=_RESULTS, help="path of the result file")
     options = parser.parse_args(arguments)
     total = _SERIES.read_total(options)
-    if options.rediscover or "rediscovered" not in total:
-        symptoms = {defect: Symptom("standby", words) for defect, words in DEFECTS_OF_0_4.items()}
-        total["rediscovered"] = rediscover(RELEASE_0_4, symptoms)
+    for key, (release, defects) in _RELEASES.items():
+        if options.rediscover or key not in total:
+            total[key] = rediscover(release, {defect: Symptom("standby", words) for defect, words in defects.items()})
     for _ in _SERIES.extend(total, options):
         keep_part(options.output, histories.PART, _list_figures(total), total)
     keep_part(options.output, histories.PART, figures := _list_figures(total), total)

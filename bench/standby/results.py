@@ -15,6 +15,7 @@ AT_LEAST: Final = {
     "catch_up_vs_mirrormaker": 2,
     "histories": 500,
     "findings_rediscovered": 7,
+    "losses_rediscovered": 3,
 }
 AT_MOST: Final = {
     "violations": 0,
