@@ -154,8 +154,14 @@ class PartitionComparison:
                 earlier.remove(vanished)
                 if self._target.topic.created <= loss.since and loss.must_be_kept(group, earlier[0][0], now):
                     commits.remove(vanished)
-                commits += earlier
+                commits += [(time, self._lower_to_loss(time, offset)) for time, offset in earlier]
         return commits
+
+    def _lower_to_loss(self, time, offset):
+        """A topic that was filled again after a loss has other records at the lost offsets. No group has read those."""
+        written = self._source.written.get(self._index, ())
+        lost = [one.record.offset for one in written if time <= one.lost <= self._target.topic.created]
+        return offset and min([offset, *lost])
 
     def find_wrong_offsets(self, since, *, keeps_lost_groups=True):
         """Each group must be where it was on the primary at some time from ``since`` on."""
