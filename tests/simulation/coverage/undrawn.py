@@ -16,7 +16,6 @@ UNDRAWN = {
     "MessagingCluster.deletionProtection": "The theme `operations` checks it, but the measure can't show that:"
     " the operator reads it from the stored object, and only a parsed spec is misread."
     " tests/unit/simulation/test_cluster_deletion.py has it as well.",
-    "MessagingCluster.restoreFrom.promote.openNow": "tests/unit/plan/test_standby_admission.py has its values.",
     "Archive.clusterRef.namespace": "Its only valid value is its default. tests/unit/handlers/test_archives.py has the"
     " refusal of others.",
     "DeletedTopic.clusterRef.namespace": "In the DeletedTopic that Sluice acts on, it equals its default. It only marks"

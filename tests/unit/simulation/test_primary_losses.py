@@ -5,6 +5,7 @@ import pytest
 from tests.simulation.simulation import OPERATOR_PRINCIPAL, Simulation, ViolationError
 from tests.simulation.subjects.standby import STANDBY
 from tests.simulation.subjects.standby.clients import SLOW
+from tests.simulation.subjects.standby.promotions import REASON
 from tests.simulation.subjects.standby.sites import LEDGER
 from tests.unit.simulation.standby_seeds import EXTERNAL
 
@@ -52,6 +53,16 @@ def test_a_standby_opens_without_a_bucket_new_pods_or_an_approver(simulation):
         pods="new pods", no_bucket=True, is_filling=True, restarts=True, approval="earlier break-glass", by_command=True
     )
     assert simulation.sites.primary is standby
+
+
+def test_a_standby_that_opens_without_its_workers_asks_to_repeat_revocations(simulation):
+    standby = simulation.sites.standby
+    simulation.outages.lose(side="standby", part="pods")
+    simulation.changes.leak_and_revoke(then=20)
+    simulation.outages.lose(side="primary", part="region")
+    simulation.promotions.write_request("Failover", heals=False, openNow=f"{standby.status['id']}/{REASON}")
+    simulation.promotions.await_end()
+    assert "Repeat recent revocations" in str(standby.restore["warnings"])
 
 
 def test_a_failover_gives_up_a_tail_that_no_pod_can_copy(simulation):

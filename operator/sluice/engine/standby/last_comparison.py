@@ -19,6 +19,7 @@ from sluice.engine.standby.residency import check_residency, judge_standby_resid
 from sluice.engine.standby.settings import learn_broker_settings
 from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.engine.standby.topics import look_for_other_writers, note_archive_changes
+from sluice.journal import audit
 from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.kafka_types import list_leaderless
 from sluice.plan.restore.frozen_plan import NumberedPoint
@@ -132,9 +133,12 @@ async def _examine_with_archive(step: StandbyPass, found: _ArchiveEnd) -> Forced
         warnings += [forced_end.warn_of_unset_groups(why_unset), *await _renew_groups(current)]
     further = await attempt(current, partial(_list_further_warnings, step, newest))
     warnings += _list_warnings(further, "whether the archive is complete")
+    progress = step.assess(newest)
+    if audit.TOPIC in (*found.lagging, *progress.filling):
+        warnings.append(forced_end.UNCOPIED_AUDIT_LOG)
 
     comparison = forced_end.LastComparison(
-        progress=step.assess(newest),
+        progress=progress,
         behind=[*found.lagging, *without_tail],
         forbidden=step.residency.forbidden,
         late=step.late,

@@ -35,6 +35,10 @@ from sluice.plan.times import format_ms
 
 UNRECORDED: Final = "Sluice couldn't record the failover in the bucket"
 LOST_AMENDMENT: Final = "the archive's record of a change, such as an Erasure, is missing. Repeat recent Erasures here"
+UNCOPIED_AUDIT_LOG: Final = (
+    "credentials that were recently revoked on the primary may still work here, because revocations arrive with the"
+    " audit log, which wasn't copied completely. Repeat recent revocations here"
+)
 
 
 @dataclass(frozen=True)

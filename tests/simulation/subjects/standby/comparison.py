@@ -154,13 +154,14 @@ class PartitionComparison:
                 earlier.remove(vanished)
                 if self._target.topic.created <= loss.since and loss.must_be_kept(group, earlier[0][0], now):
                     commits.remove(vanished)
-                commits += [(time, self._lower_to_loss(time, offset)) for time, offset in earlier]
+                for time, offset in earlier:  # a loss before the groups vanished has moved no offset on the primary
+                    commits += [(time, self._lower_to_loss(start, offset)) for start in (time, loss.time)]
         return commits
 
-    def _lower_to_loss(self, time, offset):
+    def _lower_to_loss(self, since, offset):
         """A topic that was filled again after a loss has other records at the lost offsets. No group has read those."""
         written = self._source.written.get(self._index, ())
-        lost = [one.record.offset for one in written if time <= one.lost <= self._target.topic.created]
+        lost = [one.record.offset for one in written if since <= one.lost <= self._target.topic.created]
         return offset and min([offset, *lost])
 
     def find_wrong_offsets(self, since, *, keeps_lost_groups=True):

@@ -19,6 +19,8 @@ _NOTICE_SECONDS = 1
 """A commit may have been prepared, and a deletion decided, so long before it takes effect."""
 _GROUPS_SECONDS = 45
 """A restore point has the groups' offsets within 15 seconds, and the standby reads them every 30."""
+_DECISION_SECONDS = 15
+"""The manual: a topic that is deleted before the next restore point gets the lost records again."""
 _OFFSETS_DAYS = 7
 
 
@@ -30,6 +32,7 @@ class LogLoss:
         copy: the standby's topic at that time, or None.
         archived_until: the time up to which the records were archived then.
         noticed: when the archive got its next commit. Until then, no standby can know of the loss.
+        reported: when the standby first listed its present copy of the topic as kept.
     """
 
     source: TopicHistory
@@ -37,6 +40,7 @@ class LogLoss:
     time: float
     archived_until: float
     noticed: float = math.inf
+    reported: float = math.inf
 
 
 @dataclass
@@ -90,9 +94,11 @@ class KeptCopies(Subject):
             return
         for name in self._list_reported_names():
             losses = [one for one in self._losses if one.source.name == name]
-            accepted = [one for one in losses if one.noticed < math.inf] or losses[:1]
-            self._losses = [one for one in self._losses if one not in accepted]
-            standby.kafka.delete_topic(name)
+            if self.simulation.now > losses[0].reported + _DECISION_SECONDS:
+                self._losses.remove(losses[0])
+                for later in losses[1:]:
+                    later.reported = math.inf
+                standby.kafka.delete_topic(name)
 
     def check_report(self):
         """Call this when a healthy standby has had time to learn of the losses."""
@@ -168,7 +174,10 @@ class KeptCopies(Subject):
     def _note_status(self, site):
         if self._losses and site is self._sites.standby:
             names = self._list_reported_names()
-            self._reported.update(one.copy for one in self._losses if one.source.name in names and self._is_kept(one))
+            for loss in self._losses:
+                if loss.source.name in names:
+                    loss.reported = min(loss.reported, self.simulation.now)
+                    self._reported.add(loss.copy)
 
     def _note_change(self, site, change):
         if not self._is_following():

@@ -218,7 +218,6 @@ class Promotions(Subject):
             "a new primary continues its archive, or asks for a takeover",
             lambda: standby.region.is_ready(ARCHIVE) or asks_for_takeover(),
         )
-        self._safe_until = self.simulation.following.equal_at
         if not asks_for_takeover():
             self.finish()
             return
@@ -259,7 +258,7 @@ class Promotions(Subject):
     def _leave_topic_behind(self):
         standby, entry = self._sites.standby, f"topics/{_UNARCHIVED}"
         self.is_unapproved = True
-        self._sites.expect(
+        self._expect_before_switchover(
             "a switchover asks before it leaves a topic behind", lambda: entry in (standby.restore.get("missing") or ())
         )
         self.is_unapproved = False
@@ -294,13 +293,26 @@ class Promotions(Subject):
         clients.end_transaction()
         clients.leave()
 
+    def _expect_before_switchover(self, check, is_done):
+        """The user accepts the primary's losses, which would block the switchover."""
+
+        def accept_and_look():
+            self.simulation.kept.accept_reported_losses()
+            return is_done()
+
+        self._sites.expect(check, accept_and_look)
+
     def _approve(self):
-        sites, standby = self._sites, self._sites.standby
-        sites.expect("a promotion asks for its approvals", lambda: standby.restore["phase"] == "AwaitingApproval")
+        standby = self._sites.standby
+
+        def asks_for_approval():
+            return standby.restore["phase"] == "AwaitingApproval"
+
+        self._expect_before_switchover("a promotion asks for its approvals", asks_for_approval)
         approve = ("restore", "approve", CLUSTER.name, "-n", CLUSTER.namespace)
         standby.region.command(*approve)  # the requester's own approval doesn't count
         self.simulation.wait(10)
-        sites.expect("a promotion asks for its approvals", lambda: standby.restore["phase"] == "AwaitingApproval")
+        self._expect_before_switchover("a promotion asks for its approvals", asks_for_approval)
         self.is_unapproved = False
         standby.region.command(*approve, user="bob")
 
@@ -442,14 +454,9 @@ class Promotions(Subject):
             yield from partition.find_wrong_offsets(simulation.now, keeps_lost_groups=False)
 
     def await_end(self, check="a promotion ends"):
-        sites, standby = self._sites, self._sites.standby
-
-        def has_ended():
-            if self.mode == "Switchover":
-                self.simulation.kept.accept_reported_losses()
-            return standby.restore.get("phase") == "Completed"
-
-        sites.expect(POSSIBLE if self._was_possible else check, has_ended)
+        standby = self._sites.standby
+        expect = self._expect_before_switchover if self.mode == "Switchover" else self._sites.expect
+        expect(POSSIBLE if self._was_possible else check, lambda: standby.restore.get("phase") == "Completed")
         self.check_open_primary_is_reported()
 
     def check_open_primary_is_reported(self):
@@ -467,6 +474,8 @@ class Promotions(Subject):
         entries = [one for one in standby.list_audit_entries() if re.search(rf"{REASON}\b", one)]
         if not entries:
             simulation.violate("the audit log has the reason for a promotion", standby.list_audit_entries()[-3:])
+        if self._opens_now and "revocations" in str(standby.restore.get("warnings")):
+            self._safe_until = simulation.following.equal_at
         for leaked, time in simulation.changes.revoked.items():
             if time < self._safe_until and (principals := leaked.list_principals(standby.region)):
                 simulation.violate("revoked credentials remain revoked after a promotion", principals)
