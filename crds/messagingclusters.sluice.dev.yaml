@@ -4963,8 +4963,8 @@ spec:
                           type: string
                         type: array
                         description: After the promotion, the first 100 topics that may also be missing records from before
-                          `completeUntil`, that contain state that is newer than the groups' offsets, or that may still contain
-                          an erased key.
+                          `completeUntil`, that contain state that is newer than the groups' offsets, whose groups couldn't
+                          get their last offsets, or that may still contain an erased key.
                       previousPrimary:
                         description: After the promotion, the state of the cluster that was the primary.
                         properties:

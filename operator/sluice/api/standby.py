@@ -169,7 +169,7 @@ class StandbyStatus(Model):
     )
     incomplete: list[str] | None = Field(
         default=None,
-        description=f"After the promotion, the first {MOST_LISTED} topics that may also be missing records from before `completeUntil`, that contain state that is newer than the groups' offsets, or that may still contain an erased key.",
+        description=f"After the promotion, the first {MOST_LISTED} topics that may also be missing records from before `completeUntil`, that contain state that is newer than the groups' offsets, whose groups couldn't get their last offsets, or that may still contain an erased key.",
     )
     previous_primary: PreviousPrimary | None = Field(
         default=None, description="After the promotion, the state of the cluster that was the primary."

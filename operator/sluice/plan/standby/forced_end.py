@@ -30,6 +30,7 @@ from sluice.plan.standby.state_topics import (
 from sluice.plan.standby.status import describe_standby, update_standby
 from sluice.plan.standby.tail import list_position_ends
 from sluice.plan.standby.takeover import name_successor
+from sluice.plan.standby.vanished_groups import list_application_groups
 from sluice.plan.text import describe_partitions, name_items
 from sluice.plan.times import format_ms
 
@@ -112,7 +113,7 @@ def end_with_archive(
         finished = {place: position for place, position in positions.items() if place.topic not in unfinished}
         own_warnings += warn_of_omitted_state(record, finished, applied.point, found.last)
     else:
-        incomplete.update(record.list_state_topics())
+        incomplete.update(record.list_state_topics(), _list_consumed_topics(record, found.newest.point))
         own_warnings += warn_of_unmatched_state(record)
     until = format_ms(applied.point.complete_ms) if applied else None
     return ForcedEnd(
@@ -127,6 +128,12 @@ def end_with_archive(
         groups_time=until if found.has_set_groups else None,
         applications=list_application_steps(found.newest.point),
     )
+
+
+def _list_consumed_topics(record: StandbyRecord, point: RestorePoint) -> list[str]:
+    """The topics in which an application's group has an offset on the primary."""
+    consumed = {place.topic_id for group in list_application_groups(point) for place in point.groups[group]}
+    return [name for name, topic in record.topics.items() if topic.source_id in consumed]
 
 
 def _warn_of_unfinished(record: StandbyRecord, names: Sequence[str], point: RestorePoint) -> list[str]:

@@ -526,14 +526,14 @@ async def test_full_disks_do_not_keep_the_standby_closed(world):
 
 
 @story
-async def test_a_group_with_members_keeps_its_offsets_and_the_result_says_so(world):
+async def test_a_group_with_members_keeps_its_offsets_and_the_consumed_topics_are_incomplete(world):
     await start_counting_standby(world)
     world.kafka.join("billing", ["orders"])
 
     result = await open_now(world)
 
     assert "couldn't set them a last time: if group billing has members" in "".join(result["warnings"])
-    assert list_client_topics(result) == [CHANGELOG]
+    assert list_client_topics(result) == ["clicks", CHANGELOG, "orders"]
 
 
 @pytest.mark.parametrize("has_bucket", [True, False])
