@@ -20,6 +20,7 @@ def restore_kubernetes(site, snapshot, *, with_statuses):
     if with_statuses or site.kind == "managed":
         kubernetes.restore(snapshot)
     else:
+        site.lost_statuses = site.kafka.now()
         kubernetes.restore(site.blank)
         for body in (one.body for one in snapshot.objects):
             if body["kind"] in _BACKED_UP and "deletionTimestamp" not in body["metadata"]:

@@ -103,11 +103,14 @@ class PrimaryChanges(Subject):
     @action(2, when=lambda changes, name: _exists(changes, name) and not changes.held, name=_NAMES)
     def hold(self, name):
         self.held, self._hold = name, Key("RetentionHold", CLUSTER.namespace, f"case-{next(self._numbers)}")
+        self._held_since, self._held_sites = self.simulation.now, []
+        self._policy = self.kafka.topics[name].setting("cleanup.policy")
         self._apply_hold(self._heal_primary())
         self._write_updates(name)
 
     def _apply_hold(self, site):
         if self.held:
+            self._held_sites.append(site)
             site.region.apply(*self._hold, {"clusterRef": CLUSTER_REF, "topics": [self.held], "reason": "a case"})
             self._sites.await_ready(site, self._hold)
 
@@ -115,6 +118,10 @@ class PrimaryChanges(Subject):
     def release(self):
         region, topic = self._heal_primary().region, self.kafka.topics[self.held]
         region.annotate(self._hold, {"sluice.dev/release": "closed"})
+        if any(site.lost_statuses > self._held_since for site in self._held_sites):
+            # The manual: the previous policy is lost with the hold's status, so the user has to set it.
+            self._sites.expect("a hold can be released", lambda: not region.get_status(self._hold).get("topics"))
+            self.kafka.set_config(self.held, {"cleanup.policy": self._policy})
         self._sites.expect("a hold can be released", lambda: topic.setting("cleanup.policy"))
         self.held = None
 

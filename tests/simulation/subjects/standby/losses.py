@@ -85,7 +85,10 @@ class PrimaryLosses(Subject):
         return partitions if scope == "topic" else partitions[:1]
 
     def _find_last_write(self, log):
-        """The offset of the last committed batch, or of the transaction that it is part of or that spans it."""
+        """The offset of the last committed batch, or of the transaction that it is part of or that spans it.
+
+        A replica that is missing a batch can't have compacted others by it, so such a log can only be lost as a whole.
+        """
         committed = [batch.base for batch in log.batches if not batch.control and not batch.aborted]
         end, has_open_transaction = log.start, False
         for batch in log.batches:
@@ -93,4 +96,4 @@ class PrimaryLosses(Subject):
                 end = max(end, batch.base)
             if batch.transactional:
                 has_open_transaction = not batch.control
-        return end
+        return end if end >= log.compacted_to else 0

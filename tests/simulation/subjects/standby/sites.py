@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import itertools
+import math
 import random
 from contextlib import contextmanager
 from dataclasses import replace
@@ -58,10 +59,12 @@ class Site:
         purpose: for a cluster that is neither the primary nor its standby, what it is.
         copy: that cluster's own copy of the bucket, or None.
         may_open: whether somebody has asked for that cluster to accept clients.
+        lost_statuses: when its objects were last restored without their statuses.
     """
 
     purpose = copy = None
     may_open = False
+    lost_statuses = -math.inf
 
     def __init__(self, region, kind, bucket, brokers, uses_vault):
         self.region, self.kafka, self.kind, self.bucket = region, region.kafka, kind, bucket
