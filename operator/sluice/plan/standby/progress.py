@@ -228,11 +228,13 @@ def _find_missing_ranges(
 
 
 def _find_oldest_commit(record: StandbyRecord, positions: Positions) -> int | None:
-    """The oldest archive commit that any partition has applied, or with which a topic has left the archive."""
+    """The oldest archive commit that any partition has applied, or at which a kept copy has ended."""
     commits = []
     for topic in record.topics.values():
         commits += [topic.find_applied_commit(positions[place].note) for place in topic.places if place in positions]
         commits.append(topic.archived_until)
+        # A kept copy isn't filled again if its positions are lost, so it has to count without them.
+        commits += [loss.commit for loss in topic.losses.values()]
     return min(filter(None, commits), default=None)
 
 

@@ -288,11 +288,14 @@ def delete_positions(world):
 async def test_no_other_reason_for_a_refill_deletes_the_copy(world, change, warning, is_noticed_first):
     await copy_payments(world, {"cleanup.policy": "compact"})
     lose_payments(world, 1)
+    before_loss = read_standby(world)["completeUntil"]
+    await pass_time(world, 60)
     await (follow(world) if is_noticed_first else archive_primary(world))
     change(world)
     await restart_operator(world)
     await follow(world)
     await follow(world)
+    assert read_standby(world)["completeUntil"] == before_loss
     assert WAYS_OUT in str(read_standby(world)["switchoverBlockers"])
     assert "filling" not in read_standby(world)
     assert warning in await fail_over(world)
