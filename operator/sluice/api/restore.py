@@ -159,7 +159,7 @@ class RestoreStatus(Model):
     )
     timeline: int | None = Field(
         default=None,
-        description="Before a standby has started, the number of the archive generation that it is going to follow.",
+        description="Before a standby has started, the number of the archive generation that it is going to follow. If a standby has opened without waiting for the archive, the generation that it followed.",
     )
     left_behind: list[str] | None = Field(
         default=None,

@@ -55,6 +55,14 @@ def test_a_standby_opens_without_a_bucket_new_pods_or_an_approver(simulation):
     assert simulation.sites.primary is standby
 
 
+def test_a_reused_primary_that_opens_without_the_bucket_is_not_closed_for_its_earlier_switchover(simulation):
+    first = simulation.sites.primary
+    simulation.promotions.switch_over(sequel="cluster reused")
+    simulation.emergencies.open_now(no_bucket=True)
+    assert simulation.sites.primary is first
+    assert first.allows("Write")
+
+
 def test_a_standby_that_opens_without_its_workers_asks_to_repeat_revocations(simulation):
     standby = simulation.sites.standby
     simulation.outages.lose(side="standby", part="pods")

@@ -4727,6 +4727,7 @@ spec:
                   timeline:
                     type: integer
                     description: Before a standby has started, the number of the archive generation that it is going to follow.
+                      If a standby has opened without waiting for the archive, the generation that it followed.
                     format: int64
                   leftBehind:
                     items:

@@ -253,13 +253,14 @@ def is_opened_clone(archive: Archive, timeline: NewTimeline, restore: RestoreSta
     )
 
 
-def was_restored_after(archive: Archive, commit: int, restore: RestoreStatus | None) -> bool:
-    """Whether a Kafka cluster was filled from the archive, by a restore or as a standby, later than this commit."""
-    return (
-        restore is not None
-        and restore.archive_id == archive.status.archive_id
-        and (restore.newest_commit or restore.commit or 0) > commit
-    )
+def was_restored_after(archive: Archive, timeline: int, commit: int, restore: RestoreStatus | None) -> bool:
+    """Whether a Kafka cluster was filled from the archive after this ``commit`` of the generation ``timeline``.
+
+    That is either a restore or a standby. A standby that has opened without the archive only knows its generation.
+    """
+    if restore is None or restore.archive_id != archive.status.archive_id:
+        return False
+    return (restore.newest_commit or restore.commit or 0) > commit or (restore.timeline or 0) > timeline
 
 
 def choose_writing_archive(archives: Iterable[Archive]) -> Key:

@@ -208,7 +208,7 @@ def describe_forced_end(
 ) -> RestoreStatus:
     """The status without its phase, message and warnings."""
     status = describe_standby(record, positions, StandbyState.PROMOTED)
-    status = status.model_copy(update={"applications": end.applications})
+    status = status.model_copy(update={"applications": end.applications, "timeline": record.timeline})
     if not end.is_failover:
         return status
     status = update_standby(

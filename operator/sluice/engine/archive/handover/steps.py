@@ -237,7 +237,7 @@ async def _release_if_reused(agreement: PrimaryAgreement) -> bool:
 def _was_filled_again(agreement: PrimaryAgreement) -> bool:
     scan = agreement.scan
     last_commit_of_standby = max(agreement.handover.point_commit, agreement.handover.copied_commit)
-    return was_restored_after(scan.archive, last_commit_of_standby, scan.cluster.status.restore)
+    return was_restored_after(scan.archive, agreement.timeline, last_commit_of_standby, scan.cluster.status.restore)
 
 
 def _has_standby_or_request(agreement: PrimaryAgreement) -> bool:
