@@ -3,8 +3,8 @@
 import asyncio
 import re
 from contextlib import nullcontext, suppress
+from importlib.util import find_spec
 
-from sluice.api.standby import Promotion
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
@@ -22,8 +22,8 @@ from tests.simulation.subjects.standby.stranded import (
     reuse_copied_offsets,
 )
 
-HAS_OPEN_NOW = "open_now" in Promotion.model_fields
-"""The theme also runs on releases 0.4.0 and 0.5.0, which have neither this field nor a time limit for a tail."""
+HAS_OPEN_NOW = all(map(find_spec, ("sluice.plan.standby", "sluice.plan.standby.open_now")))
+"""The theme also runs on releases 0.4.0 and 0.5.0, which have neither openNow nor a time limit for a tail."""
 REASON = "INC-4711"
 _STEPS = range(8)
 """A step is an object that an operator adds to the agreement in the bucket, or a change of the primary's ACLs."""
