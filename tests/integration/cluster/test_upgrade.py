@@ -87,6 +87,7 @@ async def test_a_new_version_is_tried_on_one_follower_and_reaches_the_other_node
     await settle_cluster(world)
     assert set((await images(world)).values()) == {"4.3.1"}
     await apply_cluster(world, upgrade=WATCHED)
+    await restart_canary(world)
     for _ in range(20):
         await reconcile_cluster(world)
         world.now += timedelta(seconds=5)
