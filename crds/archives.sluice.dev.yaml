@@ -233,7 +233,7 @@ spec:
                       the `Ready` condition shows the fingerprint. Changing the value rotates the root key.
                   vault:
                     description: Stores the root key in Vault or OpenBao instead of a Secret. To rotate the key, set the `sluice.dev/rotate`
-                      annotation to a new value.
+                      annotation to a new value with `kubectl annotate --field-manager=sluice-cli`.
                     properties:
                       address:
                         description: Address of the server, such as `https://vault.example.com:8200`.
@@ -324,7 +324,7 @@ spec:
                 type: string
               verify:
                 description: Decrypts and checks the whole archive on a schedule. To verify it once, set the `sluice.dev/verify`
-                  annotation to a new value.
+                  annotation to a new value with `kubectl annotate --field-manager=sluice-cli`.
                 properties:
                   schedule:
                     description: Cron schedule for verifications, in UTC, such as `0 3 * * 0`.
@@ -1203,7 +1203,7 @@ spec:
                   id:
                     type: string
                     description: Id of the promotion. To cancel a switchover from this side, set the `sluice.dev/cancel-switchover`
-                      annotation to this value.
+                      annotation to this value with `kubectl annotate --field-manager=sluice-cli`.
                   mode:
                     description: The kind of promotion.
                     enum:

@@ -58,8 +58,8 @@ spec:
               mode:
                 description: '`Copy`: copies records from `source` to `target`. `Redrive`: sends the dead letters in `source`
                   back to their topics, as set in `redrive`. `Rewind`: moves the committed offsets of a consumer group, as
-                  set in `rewind`. `Dismiss`: gives up the waiting dead letters of `source.deadLettersOf`, so that they no
-                  longer wait. It sends and deletes nothing.'
+                  set in `rewind`. `Dismiss`: gives up the waiting dead letters of `source.deadLettersOf`, or those in `source.positions`,
+                  so that they no longer wait. It sends and deletes nothing.'
                 enum:
                 - Copy
                 - Rewind
@@ -106,8 +106,9 @@ spec:
                               description: Start time. The range includes records with a timestamp at or after this time.
                             at:
                               description: '`Earliest` is the oldest record that is still in the partition. `Waiting`, which
-                                requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive has read and
-                                that wasn''t given up, according to Sluice''s ledger topic.'
+                                requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive has handled
+                                and that wasn''t given up, according to Sluice''s ledger topic. The range also leaves out
+                                later dead letters that no longer wait.'
                               enum: &id002
                               - Earliest
                               - Waiting
@@ -312,8 +313,9 @@ spec:
                             description: Start time. The range includes records with a timestamp at or after this time.
                           at:
                             description: '`Earliest` is the oldest record that is still in the partition. `Waiting`, which
-                              requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive has read and
-                              that wasn''t given up, according to Sluice''s ledger topic.'
+                              requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive has handled
+                              and that wasn''t given up, according to Sluice''s ledger topic. The range also leaves out later
+                              dead letters that no longer wait.'
                             enum: *id002
                             type: string
                           ago:
@@ -460,7 +462,8 @@ spec:
                                 at:
                                   description: '`Earliest` is the oldest record that is still in the partition. `Waiting`,
                                     which requires `mode: Redrive` or `Dismiss`, is the first dead letter that no Redrive
-                                    has read and that wasn''t given up, according to Sluice''s ledger topic.'
+                                    has handled and that wasn''t given up, according to Sluice''s ledger topic. The range
+                                    also leaves out later dead letters that no longer wait.'
                                   enum: *id002
                                   type: string
                                 ago:
@@ -646,6 +649,37 @@ spec:
                       to:
                         at: Latest
                       latenessSeconds: 3600
+                  positions:
+                    items:
+                      description: One record, or consecutive records of one partition.
+                      properties:
+                        partition:
+                          description: Partition.
+                          minimum: 0
+                          type: integer
+                          format: int64
+                        offset:
+                          description: Offset of the record, or of the first of several records.
+                          minimum: 0
+                          type: integer
+                          format: int64
+                        lastOffset:
+                          minimum: 0
+                          type: integer
+                          description: 'Offset of the last of several records (inclusive). Default: `offset`.'
+                          format: int64
+                      required:
+                      - partition
+                      - offset
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'a position''s lastOffset is below its offset: correct one of the two'
+                        rule: '!has(self.lastOffset) || self.offset <= self.lastOffset'
+                    maxItems: 1000
+                    minItems: 1
+                    type: array
+                    description: 'With `mode: Dismiss`: the dead letters to give up. Use it instead of `range`. All other
+                      dead letters continue to wait. Positions that no longer wait are left out, with a warning in the plan.'
                   onExpired:
                     description: What happens if retention deletes records of the range before they are copied. With `Fail`,
                       the replay fails and reports the missing offsets. With `Skip`, it continues with the remaining records,
@@ -669,6 +703,11 @@ spec:
                 - message: 'source.archive.topicId is the id of one topic: remove it, or create a ReplayJob with source.topic
                     for each topic'
                   rule: '!has(self.topics) || !has(self.archive) || !has(self.archive.topicId)'
+                - message: 'source.positions can''t be combined with source.range: remove one of the two'
+                  rule: '!has(self.positions) || !has(self.range) || (has(self.range.from.at) && self.range.from.at == ''Earliest''
+                    && has(self.range.to.at) && (!has(self.range.partitions) || self.range.partitions.size() == 0) && (!has(self.range.overrides)
+                    || self.range.overrides.size() == 0) && self.range.latenessSeconds == 3600 && (!has(self.range.readToEnd)
+                    || !self.range.readToEnd))'
               target:
                 description: 'Where the records are copied to. Used with `mode: Copy`.'
                 properties:
@@ -846,8 +885,9 @@ spec:
                     description: 'Format of the headers that identify the topic which a dead letter came from. `Connect` (Kafka
                       Connect with `errors.deadletterqueue.context.headers.enable`) uses `__connect.errors.topic` and `.partition`.
                       `Spring` (Spring for Apache Kafka) uses `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic`
-                      and `-partition` after non-blocking retries (`@RetryableTopic`). `Sluice` (replays with `validation.onInvalid:
-                      DeadLetter`) uses `sluice-dead-letter-source`. `ShareGroup` (Kafka''s share groups, KIP-1191) uses `__dlq.errors.topic`,
+                      and `-partition` after non-blocking retries (`@RetryableTopic`). Without those, it uses `x-original-topic`
+                      and `-partition` (Spring Cloud Stream). `Sluice` (replays with `validation.onInvalid: DeadLetter`) uses
+                      `sluice-dead-letter-source`. `ShareGroup` (Kafka''s share groups, KIP-1191) uses `__dlq.errors.topic`,
                       `.partition` and `.offset`. In that format, a record without key and value is a pointer, and the replay
                       sends the record that it points to. `SmallRye` (Quarkus) uses `dead-letter-topic` and `-partition`,
                       or `delayed-retry-topic` and `-partition`. `Streams` (Kafka Streams with `errors.dead.letter.queue.topic.name`)
@@ -1029,6 +1069,10 @@ spec:
                     description: If true, offsets are only moved back, so that the group skips no records. An offset that
                       would have to move forward isn't changed.
                     type: boolean
+                  onlyForward:
+                    description: If true, offsets are only moved forward, so that the group reads no record again. An offset
+                      that has already passed the requested position isn't changed. An undo still moves the group back.
+                    type: boolean
                   onExpired:
                     description: 'With `to.snapshot` or `to.snapshotAt`: what happens if Kafka has deleted the records at
                       the snapshot''s offsets. `Fail` refuses the Rewind. `Skip` moves the group to the oldest remaining records.
@@ -1053,6 +1097,8 @@ spec:
                   rule: '!self.group.startsWith(''sluice-'')'
                 - message: 'onExpired applies only if to.snapshot or to.snapshotAt is set: remove onExpired'
                   rule: '!has(self.onExpired) || has(self.to.snapshot) || has(self.to.snapshotAt)'
+                - message: 'onlyBack and onlyForward are both true, so no offset could be moved: remove one of them'
+                  rule: '!has(self.onlyForward) || !self.onlyForward || !has(self.onlyBack) || !self.onlyBack'
               select:
                 description: 'Filters that select which records of the range are copied. Default: all records.'
                 properties:
@@ -1880,6 +1926,9 @@ spec:
             - message: 'source.archive works only in mode Copy: copy the dead letters from the archive into a topic first,
                 and redrive them from there'
               rule: self.mode == 'Copy' || !has(self.source) || !has(self.source.archive)
+            - message: 'source.positions works only with mode Dismiss: remove it, and select the records with source.range
+                or select'
+              rule: self.mode == 'Dismiss' || !has(self.source) || !has(self.source.positions)
           status:
             description: Observed state of a replay.
             properties:
@@ -2205,9 +2254,16 @@ spec:
                     type: string
                     description: 'With `onInvalid: DeadLetter`: Kafka''s id of the dead-letter topic.'
                   offsets:
-                    description: Number of offsets in the range. The number of records can be lower.
+                    description: Number of offsets in the range, without `gaps`. The number of records can be lower.
                     type: integer
                     format: int64
+                  gaps:
+                    additionalProperties:
+                      type: string
+                    type: object
+                    description: 'With `mode: Redrive` or `Dismiss`: for each partition, the offsets between its `start` and
+                      `end` that the plan leaves out, such as `3-5,9`. These dead letters are no longer waiting, or weren''t
+                      chosen.'
                   partitions:
                     description: The range of each partition.
                     items:
@@ -2572,7 +2628,8 @@ spec:
                         target:
                           type: integer
                           description: With `inAdvance`, the offset that an approval covers. It differs from `to` if `onlyBack`
-                            is set and the group hasn't reached it yet.
+                            is set and the group hasn't reached it yet, or if `onlyForward` is set and the group has passed
+                            it.
                           format: int64
                         nextRecord:
                           type: integer
@@ -2718,6 +2775,14 @@ spec:
                       were copied (`source.onExpired: Skip`).'
                     type: integer
                     format: int64
+                  unrecordedPartitions:
+                    items:
+                      type: integer
+                      format: int64
+                    type: array
+                    description: 'In a Redrive with filters or times: partitions in which the dead letters that were sent
+                      still count as waiting. That happens if their offsets are too scattered to record, with `select.latestPerKey`,
+                      and if a release before 0.6.0 ran a part of the Redrive.'
                   checksum:
                     default: 0
                     description: Sum of the CRC-32C checksums of all record batches written. The target's log contains the
@@ -2921,3 +2986,10 @@ spec:
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+    - name: Mode
+      type: string
+      jsonPath: .spec.mode
+    - name: Dry-Run
+      type: boolean
+      jsonPath: .spec.dryRun
+      description: Whether Sluice only makes the plan

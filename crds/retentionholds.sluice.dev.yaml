@@ -188,6 +188,13 @@ spec:
                 description: For each topic, the sum of its partitions' first offsets at the time in `heldSince`. If the sum
                   in Kafka rises above it, records were deleted, and Sluice reports the reason `HoldBroken`.
                 type: object
+              policyResetAt:
+                additionalProperties:
+                  format: date-time
+                  type: string
+                description: For each topic whose `cleanup.policy` someone has changed during the hold, when Sluice first
+                  found that change. Records may be lost, so Sluice reports the reason `HoldBroken` until the hold ends.
+                type: object
             type: object
             default:
               observedGeneration: -1

@@ -350,7 +350,7 @@ def test_an_archive_shows_its_restore_point_and_a_failed_verification(browser: B
     body = {"kind": "Archive", "metadata": {"namespace": "shop", "name": "vault"}, "spec": spec, "status": status}
     archives = [summarise_archive(body, datetime.now(UTC))]
     with run_dashboard(space) as address, open_page(browser, address) as page:
-        overview = {"clusters": [], "archives": archives, "elsewhere": [], "troubled": [], "notes": []}
+        overview = {"clusters": [], "archives": archives, "elsewhere": [], "holds": [], "troubled": [], "notes": []}
         page.route("**/api/overview?*", lambda route: route.fulfill(json=overview))
         expect(card(page, "Archive shop/vault")).to_contain_text(re.compile("d ago.*12.*30d.*s3://vault/demo"))
         expect(page.get_by_role("alert")).to_have_text("It has 1 problem.")
@@ -366,7 +366,7 @@ def test_the_table_of_nodes_shows_drains(browser: Browser, space: Kubectl) -> No
     body = {"kind": "MessagingCluster", "metadata": {"namespace": "shop", "name": "demo"}, "status": {"nodes": nodes}}
     clusters = [summarise_cluster(body, datetime.now(UTC)).as_json()]
     with run_dashboard(space) as address, open_page(browser, address) as page:
-        overview = {"clusters": clusters, "archives": [], "elsewhere": [], "troubled": [], "notes": []}
+        overview = {"clusters": clusters, "archives": [], "elsewhere": [], "holds": [], "troubled": [], "notes": []}
         page.route("**/api/overview?*", lambda route: route.fulfill(json=overview))
         pills = page.get_by_role("table", name="Nodes of shop/demo").locator(".pill")
         expect(pills).to_have_text(["Ready", "Draining", "Drained", "Ready", "Not ready"])

@@ -22,6 +22,7 @@ SLOWLY = {"original": {"factor": 0.01}}
 """In the rhythm of records that are a millisecond apart, which takes ten minutes."""
 MAY_BE_EMPTY = {
     "Age of the newest restore point",
+    "Age of the oldest dead letter",
     "Alerts",
     "Brokers that accept no writes",
     "Delay of the standby",
@@ -31,6 +32,7 @@ MAY_BE_EMPTY = {
     "Not ready",
     "Positions moved",
     "Replicas to move",
+    "Waiting dead letters",
 }
 """Panels for trouble, followers, Rewinds, Archives and standbys, which the chart's integration test fills."""
 

@@ -239,6 +239,7 @@ SUITES: Final = (
             "without-authorizer": _scenarios("test_move_in.py"),
         },
     ),
+    Suite("beside-strimzi", tests=_scenarios("test_beside_strimzi.py")),
     Suite("contracts", tests=(*_integration("contracts/"), *_scenarios("test_contracts.py"))),
     Suite(
         "browse",
@@ -247,6 +248,7 @@ SUITES: Final = (
     Suite("docs", tests=_integration("docs/")),
     Suite("old-kafka", tests=_integration("old_kafka/")),
     Suite("cert-manager", tests=_integration("cluster/test_cert_manager.py")),
+    Suite("argo-cd", tests=_integration("argo_cd/")),
 )
 """``make test-<name>``."""
 
@@ -257,6 +259,7 @@ BY_NAME: Final = {suite.name: suite for suite in (*EVERY_SUITE, *PARTS)}
 
 SKIPS: Final = {
     "without root": _integration(
+        "argo_cd/",
         "cluster/test_broker_fencing.py::"
         "test_a_broker_with_a_full_disk_is_fenced_immediately_and_recovers_when_the_volume_has_grown",
         "cluster/test_broker_fencing.py::"

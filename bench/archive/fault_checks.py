@@ -53,10 +53,14 @@ def check_commits(commits: Sequence[ArchiveCommit], source: CommittedReads, traf
         if (point := commit.point) is None:
             continue
         ends = {(topic.name, n): end for topic in point.topics for n, end in enumerate(topic.ends)}
+        starts = {(topic.name, n): start for topic in point.topics for n, start in enumerate(topic.starts)}
         if any(archived[PartitionId(t.topic_id, n)] < end for t in point.topics for n, end in enumerate(t.ends)):
             yield f"the point of commit {commit.number} is ahead of the archive"
         for (group, topic, partition), offset in list_group_offsets(point, traffic.groups).items():
-            if (group, topic, partition, offset) not in traffic.offsets or offset > ends[topic, partition]:
+            was_committed = (group, topic, partition, offset) in traffic.offsets
+            # A point that ends before an open transaction has earlier offsets. A group that had none gets the start.
+            is_set_back = bool(point.held_back) and offset == starts[topic, partition]
+            if not (was_committed or is_set_back) or offset > ends[topic, partition]:
                 yield f"the point of commit {commit.number} has the wrong offset {offset} in {topic}-{partition}"
 
 

@@ -14,8 +14,8 @@ from typing import Any, Final
 from bench.common import keep_part
 from bench.simulation import histories, scale
 from bench.simulation.histories import ROOT
-from bench.simulation.known_defects import SYMPTOMS
-from bench.simulation.rediscovery import RELEASE_0_3, rediscover
+from bench.simulation.known_defects import DEAD_LETTER_SYMPTOMS, SYMPTOMS
+from bench.simulation.rediscovery import RELEASE_0_3, RELEASE_0_5, rediscover
 from tests.simulation.coverage.fields import list_fields
 from tests.simulation.coverage.pairs import list_pairs
 
@@ -26,6 +26,7 @@ AT_LEAST: Final = {
     "feature_pairs_met": 0.9,
     "findings_rediscovered": 25,
     "second_findings_rediscovered": 8,
+    "dead_letter_findings_rediscovered": 5,
 }
 AT_MOST: Final = {"violations": 0, "plan_10000_stall_ms": 500, "history_10000_extra_mb": 50}
 _SERIES: Final = histories.HistorySeries(2_000_001, 120, ("--blind-spots",))
@@ -68,6 +69,11 @@ def _search_previous_release(_: argparse.Namespace) -> Part:
     return {"second_findings_rediscovered": len(found["defects"])}, found
 
 
+def _search_dead_letter_defects(_: argparse.Namespace) -> Part:
+    found = rediscover(RELEASE_0_5, DEAD_LETTER_SYMPTOMS)
+    return {"dead_letter_findings_rediscovered": len(found["defects"])}, found
+
+
 def _measure_scale(_: argparse.Namespace) -> Part:
     figures = scale.measure()
     return figures, figures
@@ -77,6 +83,7 @@ PARTS: Final = {
     "scale": _measure_scale,
     "rediscovered": _count_rediscovered,
     "former-release": _search_previous_release,
+    "dead-letters": _search_dead_letter_defects,
     "fields": _measure_fields,
     histories.PART: _measure_histories,
 }

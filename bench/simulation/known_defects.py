@@ -1,4 +1,4 @@
-"""Eleven known defects of release 0.3.0, and the failed checks that show them. The checks don't use this table."""
+"""Known defects of releases 0.3.0 and 0.5.0, and the failed checks that show them. No check uses these tables."""
 
 from __future__ import annotations
 
@@ -39,3 +39,22 @@ SYMPTOMS: Final = {
         "policies", "Sluice by itself never has a group repeat records of an AtMostOnce topic"
     ),
 }
+"""Eleven defects of release 0.3.0."""
+
+_SENT_AGAIN: Final = r"^a Redrive of the waiting dead letters sends none that was sent or given up: [^\]]*"
+DEAD_LETTER_SYMPTOMS: Final = {
+    "dead letters that a filtered Redrive has sent are still counted": Symptom(
+        "triage", r"^a group counts exactly the dead letters .* settled: [^\]]*\(sent by a filter\)"
+    ),
+    "dead letters that a filtered Redrive has sent are sent again": Symptom(
+        "triage", rf"{_SENT_AGAIN}\(sent by a filter\)"
+    ),
+    "a dismissal reports dead letters as given up that were sent": Symptom(
+        "triage", r"^a dismissal reports how many .* settled: [^\]]*\(sent by a filter\)"
+    ),
+    "sent dead letters are sent again after a switchover": Symptom("triage", rf"{_SENT_AGAIN}\(sent, switchover\)"),
+    "given-up dead letters are sent after a recovery": Symptom(
+        "triage", rf"{_SENT_AGAIN}\(given up, (switchover|failover|restore)\)"
+    ),
+}
+"""Five defects of release 0.5.0."""

@@ -24,14 +24,7 @@ class MoveAuditor:
     """
 
     def __init__(self, space: Kubectl, address: str) -> None:
-        self.config: kafka.Config = {
-            "bootstrap.servers": address,
-            "security.protocol": "SSL",
-            "ssl.ca.pem": _read_key(space, f"{CLUSTER}-cluster-ca-cert", "ca.crt"),
-            "ssl.certificate.pem": _read_key(space, "auditor", "user.crt"),
-            "ssl.key.pem": _read_key(space, "auditor", "user.key"),
-            "log_level": 3,
-        }
+        self.config = build_client_config(space, "auditor", address)
         self._visits = 0
 
     def write_teams(self) -> None:
@@ -68,6 +61,18 @@ class MoveAuditor:
     def _read_totals(self) -> Counter[bytes | None]:
         records = kafka.read_topic(self.config, "team-totals")
         return Counter({record.key: int(record.value or 0) for record in records})
+
+
+def build_client_config(space: Kubectl, user: str, address: str) -> kafka.Config:
+    """The configuration of a client outside Kubernetes that has the certificate of a KafkaUser."""
+    return {
+        "bootstrap.servers": address,
+        "security.protocol": "SSL",
+        "ssl.ca.pem": _read_key(space, f"{CLUSTER}-cluster-ca-cert", "ca.crt"),
+        "ssl.certificate.pem": _read_key(space, user, "user.crt"),
+        "ssl.key.pem": _read_key(space, user, "user.key"),
+        "log_level": 3,
+    }
 
 
 def _find_team(user: int) -> bytes:

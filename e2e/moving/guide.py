@@ -16,6 +16,7 @@ from e2e.support.object_store import DeployedS3
 from e2e.support.waiting import PATIENCE
 from sluice.archive.root_keys import compute_fingerprint
 from tests.integration.support import guides
+from tests.support.docs import ROOT, blocks
 
 _PAGE: Final = "move-in.md"
 
@@ -53,9 +54,25 @@ class MoveInGuide:
         """The fields in the YAML block that contains ``words``."""
         return guides.find_spec(_PAGE, self._replaced, words)
 
-    def run(self, words: str, *, exit_codes: tuple[int, ...] = (0,)) -> str:
-        """Run the block of commands that contains ``words``, up to the first failure, and return all of its output."""
-        script = guides.find_block(_PAGE, self._replaced, "", words)
+    def run(self, words: str, *, section: str = "", exit_codes: tuple[int, ...] = (0,)) -> str:
+        """Run the block of commands that contains ``words``, up to the first failure, and return all of its output.
+
+        ``section`` is the start of the heading under which to look, if several blocks contain the words.
+        """
+        return self.run_script(self.find_commands(words, section=section), exit_codes=exit_codes)
+
+    def find_commands(self, words: str, *, section: str = "", page: str = f"guides/{_PAGE}") -> str:
+        """The only block of commands that contains ``words``, in the guide or in another page of the manual."""
+        parts = (ROOT / "docs" / page).read_text(encoding="utf-8").split("\n## ")
+        text = "\n".join(part for part in parts if part.startswith(section))
+        for old, new in self._replaced.items():
+            text = text.replace(old, new)
+        found = [block for block in blocks(text, "") if words in block]
+        assert len(found) == 1, f"{page} has {len(found)} blocks with {words!r}"
+        return found[0]
+
+    def run_script(self, script: str, *, exit_codes: tuple[int, ...] = (0,)) -> str:
+        """Run commands up to the first failure, and return all of their output."""
         path = f"{self._space.binary.parent}:{SCRIPTS}:{os.environ['PATH']}"
         done = subprocess.run(
             ["bash", "-e", "-o", "pipefail", "-c", script],

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from e2e.moving.pods import JAVA_WITH_KAFKA, KAFKA_JARS, render_pod_spec
+from e2e.moving.strimzi_objects import name_port
 from e2e.support.kubectl import Body
 from e2e.support.objects import CALM
 from tests.support.kafka import kafka_uuid
@@ -54,8 +55,9 @@ def build_node_settings(kafka: Body, host: str, outside_address: str) -> dict[st
     }
 
 
-def render_node_spec(pod: str, headless_service: str, cluster: str) -> Body:
+def render_node_spec(kafka: Body, pod: str, headless_service: str) -> Body:
     """The spec of the node's pod. Its ConfigMap and its Secret have the pod's name."""
+    cluster = kafka["metadata"]["name"]
     java = f"{JAVA_WITH_KAFKA} -cp '{KAFKA_JARS}'"
     properties = "/mnt/config/server.config"
     script = (
@@ -71,7 +73,10 @@ def render_node_spec(pod: str, headless_service: str, cluster: str) -> Body:
         "clients-ca": {"secret": {"secretName": f"{cluster}-clients-ca-cert"}},
     }
     probe = {"tcpSocket": {"port": _OWN_LISTENERS[REPLICATION]}, "periodSeconds": 2, "failureThreshold": 300}
-    return render_pod_spec(script, volumes, startupProbe=probe) | {"hostname": pod, "subdomain": headless_service}
+    numbers = [*_OWN_LISTENERS.values(), *(listener["port"] for listener in kafka["spec"]["kafka"]["listeners"])]
+    ports = [{"name": name_port(number), "containerPort": number} for number in numbers]
+    spec = render_pod_spec(script, volumes, startupProbe=probe, ports=ports)
+    return spec | {"hostname": pod, "subdomain": headless_service}
 
 
 def format_jaas_config(user: str, password: str) -> str:

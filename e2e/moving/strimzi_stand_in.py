@@ -1,12 +1,12 @@
-"""A stand-in for Strimzi's operators. It creates once what they create for a team's manifests, and reverts nothing."""
+"""A stand-in for Strimzi's operators. It creates what they create for a team's manifests, and reverts as they do."""
 
 from __future__ import annotations
 
-import asyncio
-import base64
 import ipaddress
 import secrets
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -15,24 +15,34 @@ import yaml
 from cryptography import x509
 
 from e2e.moving.certificates import RsaCredentials, create_ca, issue_to_node, issue_to_user
-from e2e.moving.pods import render_deployment, render_pod_spec, render_properties
-from e2e.moving.strimzi_node import build_node_settings, format_jaas_config, render_node_spec
+from e2e.moving.pods import render_properties
+from e2e.moving.strimzi_cluster_operator import ClusterOperatorStandIn
+from e2e.moving.strimzi_entity_operator import EntityOperatorStandIn
+from e2e.moving.strimzi_node import build_node_settings, render_node_spec
+from e2e.moving.strimzi_objects import CLUSTER as CLUSTER
+from e2e.moving.strimzi_objects import (
+    GROUP,
+    OF_CLUSTER,
+    patch_object,
+    render_entity_operator,
+    render_metadata,
+    render_secret,
+    render_service,
+)
 from e2e.support.environment import SetupError
-from e2e.support.kubectl import Body, Kubectl
+from e2e.support.kubectl import Body, Kubectl, KubectlError
 from e2e.support.waiting import wait_until
-from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
-from sluice.plan.kafka_types import AclBinding, NewTopic
 
-CLUSTER: Final = "my-cluster"
 BOOTSTRAP: Final = f"{CLUSTER}-kafka-bootstrap"
+REJECTED_USER: Final = "reports"
+"""The KafkaUser that keeps its ACLs in a cluster without an authorizer, so that it gets no Secret there."""
 _HEADLESS: Final = f"{CLUSTER}-kafka-brokers"
 _POD: Final = f"{CLUSTER}-brokers-0"
-_GROUP: Final = "kafka.strimzi.io"
 _KINDS: Final = ("Kafka", "KafkaNodePool", "KafkaTopic", "KafkaUser")
-_OF_CLUSTER: Final = {"strimzi.io/cluster": CLUSTER}
-_NODE_SELECTOR: Final = _OF_CLUSTER | {"strimzi.io/kind": "Kafka", "strimzi.io/name": f"{CLUSTER}-kafka"}
-_RESOURCES: Final = {"topic": "Topic", "group": "Group", "transactionalId": "TransactionalId", "cluster": "Cluster"}
+_RECONCILIATION_SECONDS: Final = 5.0
+"""About as long as Strimzi takes to reconcile a Kafka object with one node."""
 
 
 @contextmanager
@@ -51,6 +61,8 @@ def install_strimzi_kinds(kubectl: Kubectl) -> Iterator[None]:
     kubectl.apply(definitions)
     kubectl.run("wait", "--for=condition=Established", *(f"crd/{name}" for name in names))
     yield
+    for topic in kubectl.list(f"kafkatopics.{GROUP}", everywhere=True):  # no operator is left to release them
+        patch_object(kubectl.within(topic["metadata"]["namespace"]), topic, {"metadata": {"finalizers": None}})
     kubectl.delete("crd", *names, wait=False)
 
 
@@ -61,7 +73,8 @@ def write_repository(folder: Path, node_address: str, *, authorizer: bool) -> No
         bodies = list(yaml.safe_load_all(file.read_text().replace("node.example.com", node_address)))
         if not authorizer:
             for body in bodies:
-                body["spec"].pop("authorization", None)
+                if body["metadata"]["name"] != REJECTED_USER:
+                    body["spec"].pop("authorization", None)
                 body["spec"].get("kafka", {}).pop("authorization", None)
         (folder / file.name).write_text(yaml.safe_dump_all(bodies, sort_keys=False))
 
@@ -73,151 +86,152 @@ class StrimziStandIn:
         outside_address: the bootstrap address of its node port, once it has started.
     """
 
+    _cluster_operator: ClusterOperatorStandIn
+    _entity_operator: EntityOperatorStandIn
+
     def __init__(self, space: Kubectl, node_address: str) -> None:
         self.outside_address = ""
         self._space = space
         self._node_address = node_address
         self._cluster_ca = create_ca("cluster-ca")
         self._clients_ca = create_ca("clients-ca")
-        # The only listener that this computer reaches trusts the clients' CA, so act as the manifests' super user.
-        self._super_user = issue_to_user(self._clients_ca, "auditor")
+        self._entity_lock = threading.Lock()
 
     def start(self, repository: Path) -> None:
         """Apply the manifests, and start the Kafka cluster with their topics and users."""
         self._space.apply(repository)
-        (kafka,) = self._space.list(f"kafkas.{_GROUP}")
-        self._create_ca_secrets(kafka, "cluster-ca", self._cluster_ca)
-        self._create_ca_secrets(kafka, "clients-ca", self._clients_ca)
-        self._create_services(kafka)
-        self._start_pods(kafka)
-        self._create_topics()
-        for user in self._space.list(f"kafkausers.{_GROUP}"):
-            self._create_user(user)
+        (kafka,) = self._space.list(f"kafkas.{GROUP}")
+        objects = [
+            *_render_ca_secrets(kafka, "cluster-ca", self._cluster_ca),
+            *_render_ca_secrets(kafka, "clients-ca", self._clients_ca),
+            render_service(BOOTSTRAP, kafka, [9091, *_list_ports(kafka, "internal")]),
+            render_entity_operator(kafka),
+        ]
+        self._cluster_operator = ClusterOperatorStandIn(self._space, objects)
+        finish = self._cluster_operator.begin_reconciliation()
+        finish()
+        self._create_other_services(kafka)
+        self._start_node(kafka)
+
+        has_authorizer = "authorization" in kafka["spec"]["kafka"]
+        self._entity_operator = EntityOperatorStandIn(
+            self._space, self._connect_as_super_user(), self._clients_ca, has_authorizer=has_authorizer
+        )
+        self._reconcile_topics_and_users()
 
     def add_user(self, manifest: Body) -> None:
         """Apply a KafkaUser, and create its Secret and its ACLs."""
         self._space.apply(manifest)
-        user = self._space.get(f"kafkausers.{_GROUP}", manifest["metadata"]["name"])
-        assert user is not None
-        self._create_user(user)
+        self._reconcile_topics_and_users()
+
+    @contextmanager
+    def reconciling(self) -> Iterator[None]:
+        """Run the operators in the background.
+
+        Strimzi reconciles every two minutes. The stand-in doesn't rest, so that every command meets a reconciliation
+        that is under way.
+        """
+        stopped = threading.Event()
+        with ThreadPoolExecutor(1) as pool:
+            running = pool.submit(self._reconcile_until, stopped)
+            try:
+                yield
+            finally:
+                stopped.set()
+                running.result()
 
     def read_versions(self) -> dict[str, str]:
         """The resource version of each of Strimzi's objects, which any change to the object replaces."""
-        kinds = ["secrets", "services", "configmaps", *(f"{kind.lower()}s.{_GROUP}" for kind in _KINDS)]
-        bodies = [*self._space.list(",".join(kinds), labels=_OF_CLUSTER), *self._space.list(f"kafkas.{_GROUP}")]
+        kinds = ["secrets", "services", "configmaps", *(f"{kind.lower()}s.{GROUP}" for kind in _KINDS)]
+        bodies = [*self._space.list(",".join(kinds), labels=OF_CLUSTER), *self._space.list(f"kafkas.{GROUP}")]
         return {f"{body['kind']}/{body['metadata']['name']}": body["metadata"]["resourceVersion"] for body in bodies}
 
     def wait_until_deleted(self) -> None:
         """Wait until the garbage collector has deleted everything that still has one of Strimzi's objects as owner."""
 
         def list_owned() -> list[str]:
-            bodies = self._space.list("pods,secrets,services,configmaps", labels=_OF_CLUSTER)
+            bodies = self._space.list("pods,secrets,services,configmaps", labels=OF_CLUSTER)
             return [body["metadata"]["name"] for body in bodies if body["metadata"].get("ownerReferences")]
 
         wait_until(lambda: not list_owned(), lambda: f"the deletion of {list_owned()}", every=1)
 
-    def _create_ca_secrets(self, kafka: Body, role: str, ca: RsaCredentials) -> None:
-        password = secrets.token_hex(6)
-        public = {"ca.crt": ca.certificate_pem, "ca.p12": ca.build_truststore(password), "ca.password": password}
-        self._create_secret(_render_metadata(f"{CLUSTER}-{role}", kafka), {"ca.key": ca.key_pem})
-        self._create_secret(_render_metadata(f"{CLUSTER}-{role}-cert", kafka), public)
+    def _reconcile_until(self, stopped: threading.Event) -> None:
+        while not stopped.is_set():
+            try:
+                finish = self._cluster_operator.begin_reconciliation()
+                stopped.wait(_RECONCILIATION_SECONDS)
+                finish()
+                with self._entity_lock:
+                    self._entity_operator.reconcile_if_running()
+            except (KubectlError, KafkaUnreachableError) as error:
+                print(f"the stand-in for Strimzi tries again, as the operators do: {error}")
+                stopped.wait(_RECONCILIATION_SECONDS)
 
-    def _create_secret(self, metadata: Body, contents: Mapping[str, str | bytes]) -> None:
-        data = {}
-        for key, value in contents.items():
-            data[key] = base64.b64encode(value.encode() if isinstance(value, str) else value).decode()
-        self._space.apply({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data})
+    def _reconcile_topics_and_users(self) -> None:
+        with self._entity_lock:
+            self._entity_operator.reconcile()
 
-    def _create_services(self, kafka: Body) -> None:
-        listeners = kafka["spec"]["kafka"]["listeners"]
-        inside = [9091, *(listener["port"] for listener in listeners if listener["type"] == "internal")]
-        outside = [listener["port"] for listener in listeners if listener["type"] == "nodeport"]
+    def _create_other_services(self, kafka: Body) -> None:
+        inside = [9090, 9091, *_list_ports(kafka, "internal")]
         outside_name = f"{CLUSTER}-kafka-external-bootstrap"
         self._space.apply(
             [
-                _render_service(BOOTSTRAP, kafka, inside),
-                _render_service(_HEADLESS, kafka, [9090, *inside], clusterIP="None", publishNotReadyAddresses=True),
-                _render_service(outside_name, kafka, outside, type="NodePort"),
+                render_service(_HEADLESS, kafka, inside, clusterIP="None", publishNotReadyAddresses=True),
+                render_service(outside_name, kafka, _list_ports(kafka, "nodeport"), type="NodePort"),
             ]
         )
         port = self._space.run("get", "service", outside_name, "--output=jsonpath={.spec.ports[0].nodePort}")
         self.outside_address = f"{self._node_address}:{port}"
 
-    def _start_pods(self, kafka: Body) -> None:
+    def _start_node(self, kafka: Body) -> None:
         namespace = self._space.namespace
         host = f"{_POD}.{_HEADLESS}.{namespace}.svc"
         names = [host, BOOTSTRAP, f"{BOOTSTRAP}.{namespace}", f"{BOOTSTRAP}.{namespace}.svc"]
         hosts = [*map(x509.DNSName, names), x509.IPAddress(ipaddress.ip_address(self._node_address))]
         node = issue_to_node(self._cluster_ca, f"{CLUSTER}-kafka", hosts)
-        metadata = _render_metadata(_POD, kafka)
-        self._create_secret(metadata, {f"{_POD}.crt": node.certificate_pem, f"{_POD}.key": node.key_pem})
-
+        metadata = render_metadata(_POD, kafka)
         config = {"server.config": render_properties(build_node_settings(kafka, host, self.outside_address))}
-        pod_spec = render_node_spec(_POD, _HEADLESS, CLUSTER)
-        idle_operators = render_pod_spec("exec sleep 86400", {})
         self._space.apply(
             [
+                render_secret(_POD, kafka, {f"{_POD}.crt": node.certificate_pem, f"{_POD}.key": node.key_pem}),
                 {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": config},
-                {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec},
-                render_deployment(_render_metadata(f"{CLUSTER}-entity-operator", kafka), idle_operators),
+                {
+                    "apiVersion": "v1",
+                    "kind": "Pod",
+                    "metadata": metadata,
+                    "spec": render_node_spec(kafka, _POD, _HEADLESS),
+                },
             ]
         )
         self._space.wait_condition("pod", _POD, "Ready", "True")
 
-    def _create_topics(self) -> None:
-        topics = []
-        for body in self._space.list(f"kafkatopics.{_GROUP}"):
-            spec = body["spec"]
-            config = tuple(spec.get("config", {}).items())
-            topics.append(NewTopic(body["metadata"]["name"], spec["partitions"], spec["replicas"], config))
-
-        async def create(admin: KafkaAdmin) -> None:
-            errors = await admin.create_topics(topics)
-            assert not any(errors.values()), errors
-
-        self._administer(create)
-        finalizer = '{"metadata": {"finalizers": ["strimzi.io/topic-operator"]}}'
-        self._space.run("patch", f"kafkatopics.{_GROUP}", *(t.name for t in topics), "--type=merge", "-p", finalizer)
-
-    def _create_user(self, user: Body) -> None:
-        name = user["metadata"]["name"]
-        password = secrets.token_hex(16)
-        contents: dict[str, str | bytes]
-        if user["spec"]["authentication"]["type"] == "tls":
-            principal = f"User:CN={name}"
-            issued = issue_to_user(self._clients_ca, name)
-            contents = {
-                "ca.crt": self._clients_ca.certificate_pem,
-                "user.crt": issued.certificate_pem,
-                "user.key": issued.key_pem,
-                "user.p12": issued.build_keystore(password),
-                "user.password": password,
-            }
-        else:
-            principal = f"User:{name}"
-            contents = {"password": password, "sasl.jaas.config": format_jaas_config(name, password)}
-            self._administer(lambda admin: admin.upsert_scram(name, password))
-        self._create_secret(_render_metadata(name, user), contents)
-        if acls := _list_acls(user, principal):
-            self._administer(lambda admin: admin.create_acls(acls))
-
-    def _administer(self, action: Callable[[KafkaAdmin], Awaitable[None]]) -> None:
-        settings = ConnectionSettings(
+    def _connect_as_super_user(self) -> ConnectionSettings:
+        # The only listener that this computer reaches trusts the clients' CA, so act as the manifests' super user.
+        super_user = issue_to_user(self._clients_ca, "auditor")
+        return ConnectionSettings(
             (self.outside_address,),
             tls=True,
             ca_pem=self._cluster_ca.certificate_pem,
-            cert_pem=self._super_user.certificate_pem,
-            key_pem=self._super_user.key_pem,
+            cert_pem=super_user.certificate_pem,
+            key_pem=super_user.key_pem,
         )
 
-        async def run() -> None:
-            admin = KafkaAdmin(settings)
-            try:
-                await action(admin)
-            finally:
-                await admin.close()
 
-        asyncio.run(run())
+def _list_ports(kafka: Body, listener_type: str) -> list[int]:
+    return [listener["port"] for listener in kafka["spec"]["kafka"]["listeners"] if listener["type"] == listener_type]
+
+
+def _render_ca_secrets(kafka: Body, role: str, ca: RsaCredentials) -> list[Body]:
+    password = secrets.token_hex(6)
+    public: dict[str, str | bytes] = {
+        "ca.crt": ca.certificate_pem,
+        "ca.p12": ca.build_truststore(password),
+        "ca.password": password,
+    }
+    return [
+        render_secret(f"{CLUSTER}-{role}", kafka, {"ca.key": ca.key_pem}),
+        render_secret(f"{CLUSTER}-{role}-cert", kafka, public),
+    ]
 
 
 def _render_definition(kind: str) -> Body:
@@ -226,51 +240,11 @@ def _render_definition(kind: str) -> Body:
     return {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"{plural}.{_GROUP}", "labels": {"sluice-e2e": "true"}},
+        "metadata": {"name": f"{plural}.{GROUP}", "labels": {"sluice-e2e": "true"}},
         "spec": {
-            "group": _GROUP,
+            "group": GROUP,
             "scope": "Namespaced",
             "names": {"kind": kind, "plural": plural},
             "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
         },
     }
-
-
-def _render_metadata(name: str, owner: Body) -> Body:
-    """The labels and the owner reference of an object that belongs to a Kafka object or a KafkaUser."""
-    owner_name = owner["metadata"]["name"]
-    is_of_user = owner["kind"] == "KafkaUser"
-    labels = _OF_CLUSTER | {
-        "strimzi.io/kind": owner["kind"],
-        "app.kubernetes.io/name": "strimzi-user-operator" if is_of_user else "kafka",
-        "app.kubernetes.io/instance": owner_name,
-        "app.kubernetes.io/part-of": f"strimzi-{owner_name}",
-        "app.kubernetes.io/managed-by": "strimzi-user-operator" if is_of_user else "strimzi-cluster-operator",
-    }
-    if not is_of_user:
-        labels |= _NODE_SELECTOR
-    reference = {
-        "apiVersion": owner["apiVersion"],
-        "kind": owner["kind"],
-        "name": owner_name,
-        "uid": owner["metadata"]["uid"],
-        "controller": False,
-        "blockOwnerDeletion": True,
-    }
-    return {"name": name, "labels": labels, "ownerReferences": [reference]}
-
-
-def _render_service(name: str, kafka: Body, ports: list[int], **fields: object) -> Body:
-    spec = {"selector": _NODE_SELECTOR, "ports": [{"name": f"tcp-{port}", "port": port} for port in ports], **fields}
-    return {"apiVersion": "v1", "kind": "Service", "metadata": _render_metadata(name, kafka), "spec": spec}
-
-
-def _list_acls(user: Body, principal: str) -> list[AclBinding]:
-    acls = []
-    for rule in user["spec"].get("authorization", {}).get("acls", []):
-        resource = rule["resource"]
-        name = resource.get("name", "kafka-cluster")
-        pattern = "Prefixed" if resource.get("patternType") == "prefix" else "Literal"
-        kind = _RESOURCES[resource["type"]]
-        acls += [AclBinding(kind, name, pattern, principal, "*", allowed, "Allow") for allowed in rule["operations"]]
-    return acls

@@ -86,15 +86,29 @@ crds:
   install: true
 
 rbac:
-  # Whether this release creates the ClusterRoles for people. sluice-view and sluice-edit extend the built-in view, edit
-  # and admin roles. You grant the others, such as sluice-replay-approver and sluice-replay-break-glass, with your own
-  # RoleBindings. The names are the same in every release, so enable this in only one release per Kubernetes cluster.
+  # Whether this release creates the operator's roles and their bindings. If false, you have to grant these permissions
+  # yourself, and no Job removes Sluice's finalizers when you uninstall the chart.
+  create: true
+  # Whether sluice-view and sluice-edit extend the built-in view, edit and admin roles.
+  aggregateClusterRoles: true
+  # Whether this release creates the ClusterRoles for people, such as sluice-view, sluice-edit and
+  # sluice-replay-approver. You grant them with your own RoleBindings, unless they extend a built-in role. The names are
+  # the same in every release, so enable this in only one release per Kubernetes cluster.
   userRoles: true
 
 serviceAccount:
-  # Name of an existing ServiceAccount for the operator. If empty, the chart creates a ServiceAccount.
+  # Whether the chart creates the operator's ServiceAccount. If this isn't set, it does so unless you set a name.
+  create: null
+  # Name of the operator's ServiceAccount. Defaults to the name of the Deployment.
   name: ""
   annotations: {}
+
+service:
+  # Type of the webhook's Service. Defaults to ClusterIP. The metrics Service is always headless.
+  type: ""
+  # IP families of the webhook's Service and the metrics Service, as in a Service's spec.
+  ipFamilyPolicy: ""
+  ipFamilies: []
 
 webhook:
   # Port on which the operator's pods receive admission requests from the API server.
@@ -114,6 +128,10 @@ metrics:
     enabled: false
     interval: 30s
     labels: {}
+    # Prometheus's rules for relabeling the operator's targets and their samples. The alerts and dashboards rely on the
+    # labels that the operator sets.
+    relabelings: []
+    metricRelabelings: []
   podMonitor:
     # Whether to create a PodMonitor for Kafka's metrics, which covers the pods of all clusters that Sluice runs. It
     # requires the CRDs of the Prometheus operator.
@@ -178,5 +196,30 @@ tolerations: []
 affinity: {}
 priorityClassName: ""
 
+# Fields for the security contexts of the operator's pods and container, and of the pod that runs when you uninstall the
+# chart. They are merged into defaults that meet the restricted Pod Security Standard.
+podSecurityContext: {}
+containerSecurityContext: {}
+
+# Constraints that replace the default, which prefers different Kubernetes nodes and zones for the operator's pods. A
+# constraint without a labelSelector gets one for the operator's pods.
+topologySpreadConstraints: []
+
+# Update strategy of the operator's Deployment. By default, a new pod starts before an old pod stops, so that admission
+# keeps working. With hostNetwork, the old pod stops first, because it uses the host's ports.
+strategy: {}
+
+# Timings and thresholds of the operator's probes, such as {timeoutSeconds: 10}. They are merged into the defaults.
+livenessProbe: {}
+readinessProbe: {}
+
+# Labels and annotations for all objects of the chart except the CRDs. The chart's pods get the labels too. Labels that
+# the chart sets itself can't be replaced, so selectors never change.
+commonLabels: {}
+commonAnnotations: {}
+
 nameOverride: ""
 fullnameOverride: ""
+# Namespace of the operator, if it differs from the release's namespace. The namespace must exist. Set this only when you
+# install the chart.
+namespaceOverride: ""

@@ -21,6 +21,7 @@ from tests.simulation.subjects.lifetimes import LIFETIMES
 from tests.simulation.subjects.looking import LOOKING
 from tests.simulation.subjects.open_listeners import MOVING, OPEN
 from tests.simulation.subjects.operations import OPERATIONS
+from tests.simulation.subjects.other_tools import OtherTool, OtherToolAndErasures
 from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.pace import PACE
 from tests.simulation.subjects.policies import POLICIES
@@ -45,6 +46,7 @@ from tests.simulation.subjects.starts import STARTS
 from tests.simulation.subjects.tokens import Tokens
 from tests.simulation.subjects.topics import Topics
 from tests.simulation.subjects.traces import Traces
+from tests.simulation.subjects.triage import TRIAGE
 from tests.simulation.subjects.users import OwnPasswords, Users
 
 COMMON = (ExternalCluster, ServiceFaults, GitOps, Topics)
@@ -66,12 +68,12 @@ THEMES = {
     "topics": COMMON,
     "positions": (*COMMON, Consumers, Positions, ConsumedRecords),
     "starts": (ExternalCluster, ReplayWorkers, *STARTS),
-    "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords),
+    "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords, OtherTool),
     "lifetimes": (ExternalCluster, *LIFETIMES),
     "reverts": (ExternalCluster, Reverts),
     "lag": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, Consumers, Lag),
     "pace": (ExternalCluster, ReplayWorkers, *PACE),
-    "erasures": (*COMMON, Retention, Erasures),
+    "erasures": (*COMMON, Retention, Erasures, OtherToolAndErasures),
     "replays": (ExternalCluster, ServiceFaults, ReplayWorkers, Copies, Traces),
     "copying": (ExternalCluster, ReplayWorkers, Copying),
     "redrives": (ExternalCluster, ServiceFaults, ReplayWorkers, WorkerPods, Redrives, Rewinds, Traces),
@@ -107,6 +109,7 @@ THEMES = {
     "applications": APPLICATIONS,
     "renames": RENAMES,
     "renamed_logins": RENAMED_LOGINS,
+    "triage": TRIAGE,
 }
 LENGTHS = {
     "access": 3,
@@ -132,6 +135,7 @@ LENGTHS = {
     "small": 3,
     "standby": 14,
     "applications": 8,
+    "triage": 10,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 _SHARES = {
@@ -148,6 +152,7 @@ _SHARES = {
     "reverts": 6,
     "renames": 2,
     "renamed_logins": 2,
+    "triage": 2,
 }
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 

@@ -254,6 +254,7 @@ def start_cluster(
     jvm: Sequence[str] = JAVA_OPTIONS,
     voters: int | None = None,
     metrics: bool = False,
+    hosts: Mapping[str, str] | None = None,
 ) -> KafkaCluster:
     """Format and start ``brokers`` nodes (ids from 0) and wait until all of them serve.
 
@@ -263,6 +264,7 @@ def start_cluster(
     than the version's own (``transaction.version``). ``advertised`` tells clients other ports of listeners than those
     that the (only) node listens at. ``jvm`` are its options: by default those with which it is up soonest. Without an
     authorizer in ``config`` everybody may do everything. ``metrics`` adds the reporters of Sluice's broker image.
+    ``hosts`` are the names that listeners advertise instead of 127.0.0.1, with ``{id}`` for the node's id.
 
     A version of `WITH_ZOOKEEPER` gets one ZooKeeper. It has no ``scram``, ``features``, ``voters`` or ``metrics``.
     """
@@ -280,7 +282,7 @@ def start_cluster(
     for node in nodes.values():
         node.folder.mkdir(parents=True)
         settings = (
-            _settings(node, brokers, advertised or {})
+            _settings(node, brokers, advertised or {}, hosts or {})
             | (_kraft_settings(node, cluster) if kraft else _zookeeper_settings(node, zookeeper_port))
             | _tls_settings(node, cluster.ca)
             | _metrics_settings(node)
@@ -363,12 +365,15 @@ def _zookeeper_settings(node: KafkaServer, port: int) -> dict[str, str]:
     }
 
 
-def _settings(node: KafkaServer, brokers: int, advertised: Mapping[str, int]) -> dict[str, str]:
+def _settings(
+    node: KafkaServer, brokers: int, advertised: Mapping[str, int], hosts: Mapping[str, str]
+) -> dict[str, str]:
     copies = str(min(3, brokers))
     in_sync = str(min(2, brokers))
-    own, told = (
-        ",".join(f"{name}://127.0.0.1:{port}" for name, port in ports.items())
-        for ports in (node.ports, {**node.ports, **advertised})
+    own = ",".join(f"{name}://127.0.0.1:{port}" for name, port in node.ports.items())
+    told = ",".join(
+        f"{name}://{hosts.get(name, '127.0.0.1').format(id=node.id)}:{port}"
+        for name, port in {**node.ports, **advertised}.items()
     )
     return {
         "inter.broker.listener.name": "PLAINTEXT",

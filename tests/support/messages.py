@@ -58,14 +58,19 @@ def messages() -> Sequence[Message]:
     return list({message.text: message for message in found}.values())
 
 
-def _of_source() -> Iterator[Message]:
+def list_source_texts() -> list[Message]:
+    """All texts of the source that have some words. Unlike in `messages`, they may begin with a value."""
+    return list(_of_source(left_out=re.compile(r"^\s*[|#]")))
+
+
+def _of_source(left_out: re.Pattern[str] = _OTHER_LANGUAGES) -> Iterator[Message]:
     for path in sorted(ROOT.rglob("*.py")):
         place = path.relative_to(ROOT)
         module = ".".join(("sluice", *place.with_suffix("").parts)).removesuffix(".__init__")
         for node in _texts(ast.parse(path.read_text())):
             for number in (1, 5) if isinstance(node, ast.JoinedStr) else (1,):
                 plain = _filled(node, {}, number)
-                if len(_WORD.findall(plain)) >= 3 and not _OTHER_LANGUAGES.search(plain):
+                if len(_WORD.findall(plain)) >= 3 and not left_out.search(plain):
                     yield Message(f"{place}:{node.lineno}", _filled(node, vars(import_module(module)), number))
 
 

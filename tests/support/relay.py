@@ -43,8 +43,7 @@ class Relay:
 
     def __enter__(self) -> Self:
         self._thread.start()
-        starting = asyncio.start_server(self._pass_on, self.address, self.port)
-        self._listener = asyncio.run_coroutine_threadsafe(starting, self._loop).result(10)
+        self._listener = asyncio.run_coroutine_threadsafe(self._listen(), self._loop).result(10)
         return self
 
     def __exit__(
@@ -72,6 +71,9 @@ class Relay:
 
         self._loop.call_soon_threadsafe(run)
         done.wait(10)
+
+    async def _listen(self) -> asyncio.Server:
+        return await asyncio.start_server(self._pass_on, self.address, self.port)
 
     async def _pass_on(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.connections += 1

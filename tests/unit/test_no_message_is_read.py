@@ -60,6 +60,7 @@ VALUES: Final = {
     "cli/dashboard/requests_and_responses.py:reword_for_page",
     "cli/hold_list_and_release.py:describe_release_effect",
     "cli/replay/flag_names.py:add_flag_names",
+    "cli/replay/flag_names.py:find_setting_flags",
     "cli/replay/plan_output.py:describe_after_phase",
     "engine/restore/worker_setup.py:_name_template",
     "engine/user/expiry.py:warn_of_ending_logins",

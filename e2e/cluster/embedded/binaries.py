@@ -223,6 +223,18 @@ def vault() -> Path:
     return _ready_made_or_on_path("vault", "vault", "2.0")
 
 
+@cache
+def argo_cd() -> Path:
+    """Argo CD, whose command also contains its servers: the ready-made one, or where there is none the one on PATH."""
+    return _ready_made_or_on_path("argocd-cli", "argocd", "3.4")
+
+
+@cache
+def redis() -> Path:
+    """Redis, which is Argo CD's cache: the ready-made one, or where there is none the one on PATH."""
+    return _ready_made_or_on_path("redis-server", "redis-server", "7.0")
+
+
 def _ready_made_or_on_path(package: str, program: str, oldest: str) -> Path:
     if not ready_made.pinned(package) and (found := shutil.which(program)):
         return Path(found)

@@ -1,4 +1,5 @@
-# A team's repository before the move. The scenario without an authorizer removes each `authorization` field.
+# A team's repository before the move. The scenario without an authorizer removes each `authorization` field,
+# except that of the KafkaUser `reports`.
 apiVersion: kafka.strimzi.io/v1
 kind: Kafka
 metadata:

@@ -54,3 +54,15 @@ metadata:
   labels: {strimzi.io/cluster: my-cluster}
 spec:
   authentication: {type: tls}
+---
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaUser
+metadata:
+  name: reports
+  labels: {strimzi.io/cluster: my-cluster}
+spec:
+  authentication: {type: scram-sha-512}
+  authorization:
+    type: simple
+    acls:
+      - {resource: {type: topic, name: invoices}, operations: [Read]}

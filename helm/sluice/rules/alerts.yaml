@@ -1,6 +1,7 @@
 # Alerts, as any Prometheus reads them (`rule_files`); the chart makes a PrometheusRule of this same file.
 # Tested by tests/integration/chart/rules. Each has a page in docs/runbooks: give `runbook_url` the address at which you keep
 # them (the chart: metrics.prometheusRule.runbooks).
+# tests/integration/chart/test_condition_alerts.py lists the conditions that raise no alert, and why.
 #
 # `sluice_…` are the operator's metrics, `kafka_…` those of the nodes, which need the labels `namespace` and `cluster`.
 # The group sluice-kafka uses the latter only.
@@ -271,9 +272,10 @@ groups:
         expr: |
           max by (kind, namespace, name, type) (
             sluice_object_condition_failing{
-              kind=~"Topic|ConsumerGroup|Archive", status="Unknown", type!~"SchemaReady|SnapshotsTaken|Verified|Locked",
+              kind=~"Topic|ConsumerGroup|Archive", status="Unknown", type!~"SnapshotsTaken|Verified|Locked",
               reason!~"ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded"
             }
+            unless sluice_object_condition_failing{type="SchemaReady", reason="RegistryUnreachable"}
           )
             and on (kind, namespace, name) sluice_object_ready == 1
         for: 30m
@@ -285,6 +287,42 @@ groups:
             The alerts that depend on this check can't fire. The message of the object's {{ $labels.type }} condition
             explains the cause.
           runbook_url: docs/runbooks/SluiceCheckUnknown.md
+      - alert: SluiceClusterSettingNotApplied
+        expr: |
+          max by (kind, namespace, name, type) (
+            sluice_object_condition_failing{
+              kind="MessagingCluster", type=~"LogLevelsApplied|OpenListenersSupported|BootstrapServicesReady", status="False",
+              reason!="ConfirmationRequired"
+            }
+            unless sluice_object_condition_failing{type="BootstrapServicesReady", reason="Conflict"}
+          )
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.name }}: a part of the spec isn't in effect ({{ $labels.type }})"
+          description: >-
+            For an hour, Sluice hasn't been able to apply the cluster's log levels, to open a listener without
+            authentication, or to provide a bootstrap Service. Clients that need this listener or Service can't use the
+            cluster. See the cluster's {{ $labels.type }} condition for the cause.
+          runbook_url: docs/runbooks/SluiceClusterSettingNotApplied.md
+      - alert: SluiceBootstrapNameTaken
+        expr: |
+          max by (kind, namespace, name) (
+            sluice_object_condition_failing{
+              kind="MessagingCluster", type="BootstrapServicesReady", status="False", reason="Conflict"
+            }
+          )
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.name }}: another Service has the cluster's bootstrap name"
+          description: >-
+            A name in spec.bootstrapServices belongs to another Service, for example because Strimzi was resumed after
+            a move. Clients that connect to this name may read from and write to the previous Kafka cluster. The message
+            of the cluster's BootstrapServicesReady condition shows which Service is affected.
+          runbook_url: docs/runbooks/SluiceBootstrapNameTaken.md
       - alert: SluiceSickLeader
         expr: max by (kind, namespace, name) (sluice_object_ready{kind="MessagingCluster", reason="SickLeader"} == 0)
         for: 1m
@@ -382,6 +420,20 @@ groups:
             {{ $value | humanizeTimestamp }}. Restart these clients so that they load the current credentials from the
             Secret. The User's Ready condition lists the affected clients.
           runbook_url: docs/runbooks/SluiceLoginEnding.md
+      - alert: SluiceClientsNotRestarted
+        expr: |
+          max by (kind, namespace, name, reason) (
+            sluice_object_condition_failing{kind="User", type="ClientsRestarted", status="False", reason!~"Rolling|WaitingForWindow"}
+          )
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "User {{ $labels.namespace }}/{{ $labels.name }}: Sluice can't restart its clients ({{ $labels.reason }})"
+          description: >-
+            A workload in the User's spec.restartOnRotation hasn't been restarted, so it may still use credentials that
+            were replaced. The User's ClientsRestarted condition identifies the workload and the cause.
+          runbook_url: docs/runbooks/SluiceClientsNotRestarted.md
       - alert: SluiceQuorumNotSpread
         expr: |
           max by (kind, namespace, name) (sluice_object_condition_failing{type="QuorumSpread", status="False"})
@@ -437,6 +489,26 @@ groups:
             The consumer group is {{ $value | humanizeDuration }} behind, and it has more unread records than it had 15
             minutes ago.
           runbook_url: docs/runbooks/SluiceConsumerGroupBehind.md
+      # A group with a targetPercent may exceed its limits for as long as its error budget lasts.
+      - alert: SluiceConsumerGroupLagOverLimit
+        expr: |
+          max by (kind, namespace, name) (
+            sluice_object_condition_failing{kind="ConsumerGroup", type="LagWithinObjective", status="False"}
+          )
+          unless on (kind, namespace, name) (
+            sluice_object_info{kind="ConsumerGroup"}
+            and on (namespace, cluster, cluster_namespace, group) sluice_consumer_group_error_budget_left_ratio > 0
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} exceeds its lag objective"
+          description: >-
+            For five minutes, the group's lag has been above maxRecords or maxSeconds in its spec.lagObjective, and the
+            group has no error budget that allows this. The ConsumerGroup's LagWithinObjective condition identifies the
+            limit and the partition.
+          runbook_url: docs/runbooks/SluiceConsumerGroupLagOverLimit.md
       # The operator computes burn rates from each group's own lagObjective, so these two rules fit every group.
       - alert: SluiceConsumerGroupBudgetBurnsFast
         expr: |
@@ -466,6 +538,38 @@ groups:
             The group is using its error budget {{ $value | humanize }} times as fast as allowed. At this rate, the
             budget for 30 days would last five days or less.
           runbook_url: docs/runbooks/SluiceConsumerGroupBudgetBurns.md
+      # A budget remains spent for up to 30 days, whatever anybody does, so only the first day is reported.
+      - alert: SluiceConsumerGroupBudgetSpent
+        expr: |
+          max by (kind, namespace, name) (
+            sluice_object_condition_failing{kind="ConsumerGroup", type="WithinErrorBudget", status="False", reason!="BudgetBurning"}
+          )
+          unless on (kind, namespace, name)
+          max_over_time(
+            sluice_object_condition_failing{kind="ConsumerGroup", type="WithinErrorBudget", status="False", reason!="BudgetBurning"}[1d] offset 1d
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} has used up its error budget"
+          description: >-
+            In the last 30 days, the group's lag has exceeded its objective for longer than lagObjective.targetPercent
+            allows. This alert stops after a day.
+          runbook_url: docs/runbooks/SluiceConsumerGroupBudgetSpent.md
+      # No "for": the user has chosen the limit, and dead letters don't go away automatically.
+      - alert: SluiceDeadLettersOverLimit
+        expr: |
+          max by (kind, namespace, name) (
+            sluice_object_condition_failing{kind="ConsumerGroup", type="DeadLettersWithinLimit", status="False", reason!="DeadLettersDeleted"}
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }}: the waiting dead letters exceed a limit"
+          description: >-
+            The number, the age or the arrival rate of the group's waiting dead letters is above its limit in
+            spec.deadLetters. The ConsumerGroup's DeadLettersWithinLimit condition identifies the limit.
+          runbook_url: docs/runbooks/SluiceDeadLettersOverLimit.md
       # One burst is growth for 15 minutes only, so it doesn't fire.
       - alert: SluiceDeadLettersGrowing
         expr: |
@@ -515,20 +619,44 @@ groups:
             For 30 minutes, Sluice has been unable to take snapshots of the group's committed offsets, or to monitor the
             group's dead letters.
           runbook_url: docs/runbooks/SluiceConsumerGroupUnprotected.md
+      # By default, Kafka lets a transaction remain open for up to 15 minutes, so waiting for one gets more time.
       - alert: SluiceConsumerGroupStuck
         expr: |
           max by (kind, namespace, name, type, reason) (
-            sluice_object_condition_failing{kind="ConsumerGroup", type="Stuck", status="True", reason="NoCommits"}
+            sluice_object_condition_failing{kind="ConsumerGroup", type="Stuck", status="True", reason!="OpenTransaction"}
           )
+          or
+          max by (kind, namespace, name, type, reason) (
+            sluice_object_condition_failing{kind="ConsumerGroup", type="Stuck", status="True", reason="OpenTransaction"}
+          )
+            and on (kind, namespace, name, type, reason) count_over_time(
+              max by (kind, namespace, name, type, reason) (sluice_object_condition_failing{type="Stuck"})[50m:5m]
+            ) >= 9
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} is stuck in a partition"
+          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} is stuck in a partition ({{ $labels.reason }})"
           description: >-
             New records are arriving in a partition, but the group's members haven't committed an offset for that
-            partition in 15 minutes.
+            partition in 15 minutes. If the reason is OpenTransaction, the group has been waiting for a producer's open
+            transaction for about an hour.
           runbook_url: docs/runbooks/SluiceConsumerGroupStuck.md
+      - alert: SluiceBackpressureFailing
+        expr: |
+          max by (kind, namespace, name, type, reason) (
+            sluice_object_condition_failing{kind="ConsumerGroup", type="Backpressure", reason="CannotSlow"}
+            or sluice_object_condition_failing{kind="User", type="Slowed", status="True", reason!~"Lagging|DiskFilling"}
+          )
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: backpressure can't set or remove a quota ({{ $labels.reason }})"
+          description: >-
+            For 30 minutes, Sluice hasn't been able to slow the producers of a consumer group, or to remove a quota that
+            a User no longer needs. See the {{ $labels.type }} condition for the cause.
+          runbook_url: docs/runbooks/SluiceBackpressureFailing.md
       - alert: SluiceUnconsumedAtRisk
         expr: |
           max by (kind, namespace, name) (sluice_object_condition_failing{kind="Topic", reason="UnconsumedAtRisk"})
@@ -620,10 +748,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "RetentionHold {{ $labels.namespace }}/{{ $labels.name }}: protected records were deleted"
+          summary: "RetentionHold {{ $labels.namespace }}/{{ $labels.name }}: protected records may be lost"
           description: >-
-            Someone has deleted records or a topic in Kafka even though the hold protects them. The hold still protects
-            the remaining records.
+            Despite the hold, someone has deleted records or a topic in Kafka, or has changed a topic's cleanup.policy so
+            that Kafka could remove records. The hold still protects the remaining records.
           runbook_url: docs/runbooks/SluiceHoldBroken.md
       - alert: SluiceArchiveBehind
         expr: |
@@ -672,6 +800,31 @@ groups:
             {{ $labels.type }} condition for details. If Kafka has lost records in an unclean election, a standby adds no
             new records to its copy of that partition until you fail over or accept the loss.
           runbook_url: docs/runbooks/SluiceArchiveIncomplete.md
+      # Expiry and the replacement of keys run once a day, so a delay counts only after the second day.
+      - alert: SluiceArchiveCleanupLate
+        expr: |
+          max by (kind, namespace, name, type) (
+            sluice_object_condition_failing{kind="Archive", type="ReplacedCopiesDeleted", status="False"}
+            or sluice_object_condition_failing{kind="Archive", type="ErasuresComplete", status="False", reason!~"Progressing|ArchiveDamaged"}
+          )
+          or
+          max by (kind, namespace, name, type) (
+            sluice_object_condition_failing{kind="Archive", type=~"ExpiredOnTime|KeysReplaced", status="False"}
+          )
+            and on (namespace, name, type) count_over_time(
+              max by (namespace, name, type) (
+                sluice_object_condition_failing{kind="Archive", type=~"ExpiredOnTime|KeysReplaced", status="False"}
+              )[2d:1h]
+            ) >= 46
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} still contains data that should be gone ({{ $labels.type }})"
+          description: >-
+            The bucket contains records that are older than spec.keep allows, that were erased, or that a leaked key can
+            decrypt. See the Archive's {{ $labels.type }} condition for the cause.
+          runbook_url: docs/runbooks/SluiceArchiveCleanupLate.md
       - alert: SluiceArchiveKeyRotated
         expr: |
           time() - max by (namespace, name) (sluice_archive_key_rotation_timestamp_seconds) < 86400
@@ -788,6 +941,7 @@ groups:
             that you have to repeat.
           runbook_url: docs/runbooks/SluiceErasedKeyRemains.md
       # "An hour ago" is half an hour long: a replica that takes the lead has no series until it has seen the objects.
+      # A replay can replace a refused dry run with its name, and that refusal has raised no alert.
       - alert: SluiceReplayFailed
         expr: |
           max by (kind, namespace, name, reason) (
@@ -798,7 +952,9 @@ groups:
             min_over_time(
               sluice_object_ready{kind="ReplayJob", reason=~"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged"}[30m] offset 1h
             ) == 0
+            unless on (kind, namespace, name) sluice_object_info{dry_run="true"} offset 1h
           )
+          unless on (kind, namespace, name) sluice_object_info{dry_run="true"}
         labels:
           severity: warning
         annotations:
@@ -812,10 +968,14 @@ groups:
       - alert: SluiceReplayStuck
         expr: |
           max by (kind, namespace, name, reason) (
-            sluice_object_ready{kind="ReplayJob", reason=~"AwaitingApproval|GroupActive|TopicNotFound|WorkersNotStarted|Standby|Cluster.*|Kafka.*"} == 0
+            sluice_object_ready{
+              kind="ReplayJob", reason!~"Running|Suspended|Holding|Paused|Cancelled|Revoked",
+              reason!~"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged"
+            } == 0
           )
           and
           max by (kind, namespace, name, reason) (sluice_object_ready offset 1h) == 0
+          unless on (kind, namespace, name) sluice_object_info{dry_run="true"}
           or
           max by (kind, namespace, name, reason) (sluice_object_ready{kind="ReplayJob", reason="Running"}) == 0
           and
@@ -831,9 +991,10 @@ groups:
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} isn't making progress ({{ $labels.reason }})"
           description: >-
-            For an hour, the replay has either been running without progress, or been waiting for an approval, for a
-            group's consumers to stop, for its cluster or for its worker pods. A long pause can be normal for a replay
-            that uses pace.original, skipPresent or SkipSuperseded, and the runbook explains how to check.
+            For an hour, the replay has either been running without progress, or been waiting, for example for an
+            approval, for a group's consumers to stop, for its cluster or for its worker pods. A long pause can be
+            normal for a replay that uses pace.original, skipPresent or SkipSuperseded, and the runbook explains how to
+            check.
           runbook_url: docs/runbooks/SluiceReplayStuck.md
       # The series comes with its first count, so that no increase can be seen of it: what there was in the last hour is
       # compared with the hour before. It is a sum, since another replica counts from zero.

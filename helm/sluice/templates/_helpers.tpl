@@ -13,9 +13,14 @@
 {{- end -}}
 {{- end -}}
 
+{{/* The namespace of the operator. */}}
+{{- define "sluice.namespace" -}}
+{{- .Values.namespaceOverride | default .Release.Namespace -}}
+{{- end -}}
+
 {{/* The base name of cluster-scoped objects. It includes the namespace, because two releases can have the same name. */}}
 {{- define "sluice.clusterName" -}}
-{{- printf "%s-%s" .Release.Namespace (include "sluice.fullname" .) -}}
+{{- printf "%s-%s" (include "sluice.namespace" .) (include "sluice.fullname" .) -}}
 {{- end -}}
 
 {{/* The Lease is named after the release, so that two releases in one namespace each elect their own leader. */}}
@@ -32,6 +37,14 @@
 {{- default (include "sluice.fullname" .) .Values.serviceAccount.name -}}
 {{- end -}}
 
+{{/* Not empty if the chart creates the ServiceAccount. Without serviceAccount.create, a name means an existing one. */}}
+{{- define "sluice.createsServiceAccount" -}}
+{{- $account := .Values.serviceAccount -}}
+{{- if kindIs "bool" $account.create | ternary $account.create (not $account.name) -}}
+true
+{{- end -}}
+{{- end -}}
+
 {{- define "sluice.selectorLabels" -}}
 app.kubernetes.io/name: sluice
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -45,9 +58,47 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
-{{/* The podLabels value without the selector labels, which users must not override. */}}
+{{/* The commonLabels value as JSON, without the labels that the chart sets itself or that its selectors use. */}}
+{{- define "sluice.allowedCommonLabels" -}}
+{{- $labels := omit (.Values.commonLabels | default dict) "sluice.dev/metrics" -}}
+{{- range $key, $_ := include "sluice.labels" . | fromYaml -}}
+{{- $labels = omit $labels $key -}}
+{{- end -}}
+{{- toJson $labels -}}
+{{- end -}}
+
+{{/* The common labels, as further lines of an object's labels. `own` are the labels that it gets from another value. */}}
+{{- define "sluice.commonLabels" -}}
+{{- $labels := include "sluice.allowedCommonLabels" .root | fromJson -}}
+{{- range $key, $_ := .own -}}
+{{- $labels = omit $labels $key -}}
+{{- end -}}
+{{- with $labels -}}
+{{- toYaml . | nindent 4 -}}
+{{- end -}}
+{{- end -}}
+
+{{/* An object's `annotations` field, if it has any. `own` annotations take precedence over the common ones. */}}
+{{- define "sluice.annotations" -}}
+{{- with mergeOverwrite (deepCopy (.root.Values.commonAnnotations | default dict)) (.own | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+{{- end }}
+{{- end -}}
+
+{{/* The YAML text in `defaults`, with the fields that are set in `changes`. */}}
+{{- define "sluice.withChanges" -}}
+{{- if .changes -}}
+{{- mergeOverwrite (fromYaml .defaults) .changes | toYaml -}}
+{{- else -}}
+{{- .defaults -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The podLabels and commonLabels values without the selector labels, which users must not override. */}}
 {{- define "sluice.podLabels" -}}
-{{- with omit (.Values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" -}}
+{{- $labels := mergeOverwrite (include "sluice.allowedCommonLabels" . | fromJson) (.Values.podLabels | default dict) -}}
+{{- with omit $labels "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" -}}
 {{- toYaml . -}}
 {{- end -}}
 {{- end -}}
@@ -168,7 +219,7 @@ because all charts of a parent share the global values, and it may be meant for 
 {{- printf "%s:%s" $repository (default (printf "%s-kafka-{version}" .Chart.AppVersion) .Values.broker.tag) -}}
 {{- end -}}
 
-{{/* Settings for all pods of this chart. runAsUser isn't set, so that the image or the platform chooses the user. */}}
+{{/* Settings for all pods of this chart. runAsUser has no default, so that the image or the platform chooses the user. */}}
 {{- define "sluice.podPlacement" -}}
 {{- with include "sluice.pullSecrets" . -}}
 imagePullSecrets:
@@ -192,16 +243,54 @@ tolerations:
   {{- toYaml . | nindent 2 }}
 {{ end -}}
 securityContext:
-  runAsNonRoot: true
-  seccompProfile:
-    type: RuntimeDefault
+  {{- $defaults := include "sluice.defaultPodSecurity" . }}
+  {{- include "sluice.withChanges" (dict "defaults" $defaults "changes" .Values.podSecurityContext) | nindent 2 }}
+{{- end -}}
+
+{{- define "sluice.defaultPodSecurity" -}}
+runAsNonRoot: true
+seccompProfile:
+  type: RuntimeDefault
 {{- end -}}
 
 {{- define "sluice.containerSecurity" -}}
+{{- $defaults := include "sluice.defaultContainerSecurity" . -}}
+{{- include "sluice.withChanges" (dict "defaults" $defaults "changes" .Values.containerSecurityContext) -}}
+{{- end -}}
+
+{{- define "sluice.defaultContainerSecurity" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
 capabilities:
   drop: [ALL]
+{{- end -}}
+
+{{- define "sluice.defaultLivenessProbe" -}}
+httpGet:
+  path: /healthz
+  port: metrics
+periodSeconds: 10
+timeoutSeconds: 5
+failureThreshold: 6
+{{- end -}}
+
+{{- define "sluice.defaultReadinessProbe" -}}
+httpGet:
+  path: /readyz
+  port: metrics
+periodSeconds: 5
+timeoutSeconds: 5
+{{- end -}}
+
+{{/* The IP families of both Services, as further lines of their spec. */}}
+{{- define "sluice.ipFamilies" -}}
+{{- $service := .Values.service | default dict -}}
+{{- with $service.ipFamilyPolicy }}
+  ipFamilyPolicy: {{ . }}
+{{- end }}
+{{- with $service.ipFamilies }}
+  ipFamilies: {{ toJson . }}
+{{- end }}
 {{- end -}}
 
 {{/* Limits a webhook to the namespaces that the operator watches. */}}

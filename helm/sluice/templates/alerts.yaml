@@ -6,12 +6,14 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ include "sluice.fullname" $ }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ include "sluice.namespace" $ }}
   labels:
     {{- include "sluice.labels" $ | nindent 4 }}
     {{- with .labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $ "own" .labels) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   {{- if $places }}
   {{- /* These rules see only the operator's metrics, whose `namespace` label Prometheus renames to `exported_namespace`. */}}
@@ -42,6 +44,8 @@ metadata:
     {{- with $.Values.metrics.prometheusRule.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $ "own" $.Values.metrics.prometheusRule.labels) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   groups:
     - name: sluice-kafka
@@ -61,7 +65,7 @@ spec:
 {{- end }}
 {{- with .Values.metrics.podMonitor }}
 {{- if .enabled }}
-{{- range $place := $places | default (list $.Release.Namespace) }}
+{{- range $place := $places | default (list (include "sluice.namespace" $)) }}
 ---
 # Collects Kafka's metrics from the nodes of all clusters, and gives them the same labels as the operator's metrics.
 apiVersion: monitoring.coreos.com/v1
@@ -74,6 +78,8 @@ metadata:
     {{- with $.Values.metrics.podMonitor.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $ "own" $.Values.metrics.podMonitor.labels) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   {{- if not $places }}
   namespaceSelector:

@@ -21,23 +21,22 @@
 {{- $own := or (contains "sluice_" .) (contains "{{namespace}}" .) }}
 {{- $lines = append $lines ($own | ternary (regexReplaceAll "\\bnamespace\\b" . "exported_namespace") .) }}
 {{- end }}
-{{- $text = join "\n" $lines }}
+{{- /* The table of alerts groups by both labels, because the alerts from Kafka's metrics keep `namespace`. */}}
+{{- $text = join "\n" $lines | replace "exported_namespace, exported_namespace" "namespace, exported_namespace" }}
 {{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "sluice.fullname" $ }}-{{ base $path | trimSuffix ".json" | trimPrefix "sluice-" }}-dashboard
-  namespace: {{ $metrics.dashboards.namespace | default $.Release.Namespace }}
+  namespace: {{ $metrics.dashboards.namespace | default (include "sluice.namespace" $) }}
   labels:
     {{- include "sluice.labels" $ | nindent 4 }}
     {{- with $metrics.dashboards.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  {{- with $metrics.dashboards.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $ "own" $metrics.dashboards.labels) }}
+  {{- include "sluice.annotations" (dict "root" $ "own" $metrics.dashboards.annotations) }}
 data:
   {{ base $path }}: |-
     {{- $text | trim | nindent 4 }}

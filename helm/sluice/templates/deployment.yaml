@@ -2,16 +2,20 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "sluice.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   replicas: {{ .Values.replicas }}
   selector:
     matchLabels:
       {{- include "sluice.selectorLabels" . | nindent 6 }}
   strategy:
-    {{- if and .Values.hostNetwork (le (int .Values.replicas) 1) }}
+    {{- if .Values.strategy }}
+    {{- toYaml .Values.strategy | nindent 4 }}
+    {{- else if and .Values.hostNetwork (le (int .Values.replicas) 1) }}
     # The old pod has to stop first, because it uses the host's ports and there may be only one Kubernetes node. A
     # rolling update with maxUnavailable: 1 would do that too, but `helm --wait` would then not wait for the new pod.
     type: Recreate
@@ -144,18 +148,11 @@ spec:
             periodSeconds: 2
             failureThreshold: 30
           livenessProbe:
-            httpGet:
-              path: /healthz
-              port: metrics
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
+            {{- $liveness := include "sluice.defaultLivenessProbe" . }}
+            {{- include "sluice.withChanges" (dict "defaults" $liveness "changes" .Values.livenessProbe) | nindent 12 }}
           readinessProbe:
-            httpGet:
-              path: /readyz
-              port: metrics
-            periodSeconds: 5
-            timeoutSeconds: 5
+            {{- $readiness := include "sluice.defaultReadinessProbe" . }}
+            {{- include "sluice.withChanges" (dict "defaults" $readiness "changes" .Values.readinessProbe) | nindent 12 }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
@@ -174,6 +171,11 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       topologySpreadConstraints:
+        {{- range .Values.topologySpreadConstraints }}
+        {{- /* A constraint without a labelSelector would count no pods, and so have no effect. */}}
+        {{- $ownPods := dict "matchLabels" (include "sluice.selectorLabels" $ | fromYaml) }}
+        {{- hasKey . "labelSelector" | ternary . (set (deepCopy .) "labelSelector" $ownPods) | list | toYaml | nindent 8 }}
+        {{- else }}
         {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
         - maxSkew: 1
           topologyKey: {{ . }}
@@ -181,4 +183,5 @@ spec:
           labelSelector:
             matchLabels:
               {{- include "sluice.selectorLabels" $ | nindent 14 }}
+        {{- end }}
         {{- end }}

@@ -7,6 +7,8 @@ metadata:
   name: {{ include "sluice.holdsName" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   policyName: {{ include "sluice.holdsName" . }}
   validationActions: [Deny]
@@ -18,6 +20,8 @@ metadata:
   name: {{ include "sluice.clusterName" . }}-holds
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -44,6 +48,8 @@ metadata:
   name: {{ include "sluice.clusterName" . }}-holds
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   policyName: {{ include "sluice.clusterName" . }}-holds
   validationActions: [Deny]

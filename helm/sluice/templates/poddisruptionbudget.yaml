@@ -3,9 +3,11 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "sluice.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow

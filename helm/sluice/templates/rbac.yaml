@@ -1,3 +1,5 @@
+{{- /* rbac.create is missing after an upgrade from an older chart with --reuse-values, which means true. */}}
+{{- if ne (toString .Values.rbac.create) "false" }}
 # The operator's permissions for cluster-scoped objects.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -5,6 +7,8 @@ metadata:
   name: {{ include "sluice.clusterName" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   # The operator creates the webhook's certificate, and writes its CA into this release's two webhook configurations.
   - apiGroups: [admissionregistration.k8s.io]
@@ -51,6 +55,8 @@ metadata:
   name: {{ include "sluice.clusterName" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -58,16 +64,18 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "sluice.serviceAccountName" $ }}
-    namespace: {{ $.Release.Namespace }}
+    namespace: {{ include "sluice.namespace" $ }}
 ---
 # The operator's permissions in its own namespace, for leader election and for the webhook's certificate.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "sluice.fullname" . }}-own
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   # RBAC can't restrict a create request to a name.
   - apiGroups: [coordination.k8s.io]
@@ -89,9 +97,11 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "sluice.fullname" . }}-own
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -99,7 +109,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "sluice.serviceAccountName" $ }}
-    namespace: {{ $.Release.Namespace }}
+    namespace: {{ include "sluice.namespace" $ }}
 {{- range .Values.watchNamespaces }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -109,6 +119,8 @@ metadata:
   namespace: {{ . }}
   labels:
     {{- include "sluice.labels" $ | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   {{- include "sluice.namespacedRules" $ | nindent 2 }}
 ---
@@ -119,6 +131,8 @@ metadata:
   namespace: {{ . }}
   labels:
     {{- include "sluice.labels" $ | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -126,5 +140,6 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "sluice.serviceAccountName" $ }}
-    namespace: {{ $.Release.Namespace }}
+    namespace: {{ include "sluice.namespace" $ }}
+{{- end }}
 {{- end }}

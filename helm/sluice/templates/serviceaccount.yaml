@@ -1,13 +1,11 @@
-{{- if not .Values.serviceAccount.name }}
+{{- if include "sluice.createsServiceAccount" . }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "sluice.serviceAccountName" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
-  {{- with .Values.serviceAccount.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $ "own" .Values.serviceAccount.annotations) }}
 {{- end }}

@@ -2,10 +2,16 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "sluice.fullname" . }}-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
+  {{- with (.Values.service | default dict).type }}
+  type: {{ . }}
+  {{- end }}
+  {{- include "sluice.ipFamilies" . }}
   selector:
     {{- include "sluice.selectorLabels" . | nindent 4 }}
   ports:
@@ -17,17 +23,16 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "sluice.fullname" . }}-metrics
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
     sluice.dev/metrics: "true"
-  {{- with .Values.metrics.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $ "own" .Values.metrics.annotations) }}
 spec:
   # The Service is headless, because each pod has its own metrics and has to be scraped separately.
   clusterIP: None
+  {{- include "sluice.ipFamilies" . }}
   selector:
     {{- include "sluice.selectorLabels" . | nindent 4 }}
   ports:
@@ -41,12 +46,14 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "sluice.fullname" $ }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ include "sluice.namespace" $ }}
   labels:
     {{- include "sluice.labels" $ | nindent 4 }}
     {{- with .labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $ "own" .labels) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 spec:
   selector:
     matchLabels:
@@ -58,5 +65,13 @@ spec:
       # Keep each series' `namespace` label, which is the namespace of the measured object and not of the operator's
       # pod.
       honorLabels: true
+      {{- with .relabelings }}
+      relabelings:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .metricRelabelings }}
+      metricRelabelings:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
 {{- end }}
 {{- end }}

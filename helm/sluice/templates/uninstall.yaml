@@ -4,7 +4,8 @@ or its namespace would wait for an operator that no longer exists.
 
 The Job has its own permissions, because the operator's permissions are already deleted when it runs. They last only as
 long as the Job, and apply to all namespaces, even with watchNamespaces. If the chart used Roles instead, Helm couldn't
-create the Role in a namespace that has been deleted, and would then not run the Job.
+create the Role in a namespace that has been deleted, and would then not run the Job. With rbac.create set to false, the
+Job would have no permissions, so it is left out.
 */ -}}
 {{- define "sluice.uninstallHook" -}}
 helm.sh/hook: post-delete
@@ -19,16 +20,24 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/component: uninstall
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
+{{- define "sluice.uninstallAnnotations" -}}
+{{- with omit (.Values.commonAnnotations | default dict) "helm.sh/hook" "helm.sh/hook-delete-policy" "helm.sh/hook-weight" -}}
+{{- toYaml . | nindent 4 -}}
+{{- end -}}
+{{- end -}}
+{{- if ne (toString .Values.rbac.create) "false" }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "sluice.uninstallName" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.uninstallLabels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
   annotations:
     {{- include "sluice.uninstallHook" . | nindent 4 }}
     helm.sh/hook-weight: "-2"
+    {{- include "sluice.uninstallAnnotations" $ }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -36,9 +45,11 @@ metadata:
   name: {{ include "sluice.clusterName" . }}-uninstall
   labels:
     {{- include "sluice.uninstallLabels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
   annotations:
     {{- include "sluice.uninstallHook" . | nindent 4 }}
     helm.sh/hook-weight: "-2"
+    {{- include "sluice.uninstallAnnotations" $ }}
 rules:
   - apiGroups: [sluice.dev]
     resources: [messagingclusters, topics, consumergroups, replayjobs, users, retentionholds, erasures, archives]
@@ -53,9 +64,11 @@ metadata:
   name: {{ include "sluice.clusterName" . }}-uninstall
   labels:
     {{- include "sluice.uninstallLabels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
   annotations:
     {{- include "sluice.uninstallHook" . | nindent 4 }}
     helm.sh/hook-weight: "-1"
+    {{- include "sluice.uninstallAnnotations" $ }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -63,18 +76,20 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "sluice.uninstallName" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ include "sluice.namespace" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "sluice.uninstallName" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.uninstallLabels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
   annotations:
     {{- include "sluice.uninstallHook" . | nindent 4 }}
     helm.sh/hook-weight: "-2"
+    {{- include "sluice.uninstallAnnotations" $ }}
 rules:
   # The Job marks itself as complete, because an injected sidecar would keep its pod running.
   - apiGroups: [batch]
@@ -86,12 +101,14 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "sluice.uninstallName" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.uninstallLabels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
   annotations:
     {{- include "sluice.uninstallHook" . | nindent 4 }}
     helm.sh/hook-weight: "-1"
+    {{- include "sluice.uninstallAnnotations" $ }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -99,18 +116,20 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "sluice.uninstallName" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ include "sluice.namespace" . }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "sluice.uninstallName" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sluice.namespace" . }}
   labels:
     {{- include "sluice.uninstallLabels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
   annotations:
     {{- include "sluice.uninstallHook" . | nindent 4 }}
     helm.sh/hook-weight: "0"
+    {{- include "sluice.uninstallAnnotations" $ }}
 spec:
   # The Job finishes by setting its own completions to 0, which Kubernetes allows only for an indexed Job.
   completionMode: Indexed
@@ -141,8 +160,9 @@ spec:
             - name: SLUICE_WATCH_NAMESPACES
               value: {{ join "," .Values.watchNamespaces | quote }}
             - name: SLUICE_JOB
-              value: {{ .Release.Namespace }}/{{ include "sluice.uninstallName" . }}
+              value: {{ include "sluice.namespace" . }}/{{ include "sluice.uninstallName" . }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             {{- include "sluice.containerSecurity" . | nindent 12 }}
+{{- end }}

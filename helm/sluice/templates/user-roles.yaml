@@ -6,7 +6,11 @@ metadata:
   name: sluice-view
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- if ne (toString .Values.rbac.aggregateClusterRoles) "false" }}
     rbac.authorization.k8s.io/aggregate-to-view: "true"
+    {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   - apiGroups: [sluice.dev]
     resources: [messagingclusters, topics, consumergroups, replayjobs, users, retentionholds, erasures, archives]
@@ -21,8 +25,12 @@ metadata:
   name: sluice-edit
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- if ne (toString .Values.rbac.aggregateClusterRoles) "false" }}
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
+    {{- end }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   - apiGroups: [sluice.dev]
     resources: [messagingclusters, topics, consumergroups, replayjobs, users, erasures, archives]
@@ -40,6 +48,8 @@ metadata:
   name: sluice-replay-approver
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   - apiGroups: [sluice.dev]
     resources: [replayjobs, erasures]
@@ -56,6 +66,8 @@ metadata:
   name: sluice-replay-break-glass
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   - apiGroups: [sluice.dev]
     resources: [replayjobs, erasures]
@@ -72,6 +84,8 @@ metadata:
   name: sluice-retention-hold
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   - apiGroups: [sluice.dev]
     resources: [retentionholds]
@@ -83,6 +97,8 @@ metadata:
   name: sluice-retention-release
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 rules:
   - apiGroups: [sluice.dev]
     resources: [retentionholds]

@@ -8,6 +8,8 @@ metadata:
   name: {{ include "sluice.clusterName" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 webhooks:
   {{- range list "messagingclusters" "topics" "consumergroups" "replayjobs" "users" "deletedtopics" "retentionholds" "erasures" "archives" }}
   - name: validate-{{ . }}.sluice.dev
@@ -15,7 +17,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" $ }}-webhook
-        namespace: {{ $.Release.Namespace }}
+        namespace: {{ include "sluice.namespace" $ }}
         path: /validate-{{ . }}
         port: 443
     failurePolicy: Ignore
@@ -42,7 +44,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /note-deletions
         port: 443
     failurePolicy: Ignore
@@ -68,6 +70,8 @@ metadata:
   name: {{ include "sluice.clusterName" . }}
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
+    {{- include "sluice.commonLabels" (dict "root" $) }}
+  {{- include "sluice.annotations" (dict "root" $) }}
 webhooks:
   # Checks and records who approves a replay or skips its approvals (break-glass). These requests are rejected while no
   # operator responds, because an annotation doesn't show who wrote it. This webhook must come first, or it would
@@ -77,7 +81,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /guard-replayjobs
         port: 443
     failurePolicy: Fail
@@ -106,7 +110,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /mutate-replayjobs
         port: 443
     failurePolicy: Ignore
@@ -129,7 +133,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /guard-restores
         port: 443
     failurePolicy: Fail
@@ -165,7 +169,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /guard-topics
         port: 443
     failurePolicy: Fail
@@ -193,7 +197,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /guard-retentionholds
         port: 443
     failurePolicy: Fail
@@ -222,7 +226,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /guard-users
         port: 443
     failurePolicy: Fail
@@ -254,7 +258,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /guard-messagingclusters
         port: 443
     failurePolicy: Fail
@@ -291,7 +295,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /guard-erasures
         port: 443
     failurePolicy: Fail
@@ -319,7 +323,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /guard-archives
         port: 443
     failurePolicy: Fail
@@ -347,7 +351,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /note-consents
         port: 443
     failurePolicy: Ignore
@@ -379,7 +383,7 @@ webhooks:
     clientConfig:
       service:
         name: {{ include "sluice.fullname" . }}-webhook
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sluice.namespace" . }}
         path: /explain-types
         port: 443
     failurePolicy: Ignore

@@ -9,6 +9,7 @@ from pydantic import Field
 
 from sluice.api.archive_locks import ArchiveLocks, CleanedDays
 from sluice.api.base import (
+    ANNOTATE_COMMAND,
     GROUP,
     MAX_REGIONS,
     ClusterReference,
@@ -207,7 +208,7 @@ class ArchiveEncryption(Model):
     )
     vault: ArchiveVault | None = Field(
         default=None,
-        description=f"Stores the root key in Vault or OpenBao instead of a Secret. To rotate the key, set the `{ROTATE_ANNOTATION}` annotation to a new value.",
+        description=f"Stores the root key in Vault or OpenBao instead of a Secret. To rotate the key, set the `{ROTATE_ANNOTATION}` annotation to a new value with `{ANNOTATE_COMMAND}`.",
     )
 
 
@@ -265,7 +266,7 @@ class ArchiveSpec(Model):
     )
     verify: VerifySchedule | None = Field(
         default=None,
-        description=f"Decrypts and checks the whole archive on a schedule. To verify it once, set the `{VERIFY_ANNOTATION}` annotation to a new value.",
+        description=f"Decrypts and checks the whole archive on a schedule. To verify it once, set the `{VERIFY_ANNOTATION}` annotation to a new value with `{ANNOTATE_COMMAND}`.",
     )
     regions: list[Region] | None = Field(
         default=None,
@@ -436,7 +437,7 @@ class HandoverStatus(Model):
     )
     id: str | None = Field(
         default=None,
-        description=f"Id of the promotion. To cancel a switchover from this side, set the `{CANCEL_SWITCHOVER}` annotation to this value.",
+        description=f"Id of the promotion. To cancel a switchover from this side, set the `{CANCEL_SWITCHOVER}` annotation to this value with `{ANNOTATE_COMMAND}`.",
     )
     mode: PromotionMode | None = Field(default=None, description="The kind of promotion.")
     new_primary: str | None = Field(

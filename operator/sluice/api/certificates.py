@@ -76,6 +76,13 @@ class KeyStatus(Model):
     )
 
 
+class FirstExpiry(Model):
+    """The certificate of a cluster that expires first."""
+
+    certificate: str = Field(description="Which certificate it is, in words.")
+    expires: Timestamp = Field(description="When the certificate expires, unless it is renewed before then.")
+
+
 class KeysStatus(Model):
     """The certificates and CAs of a cluster with `spec.keys`."""
 

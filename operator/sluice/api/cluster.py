@@ -7,6 +7,7 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from sluice.api.base import (
+    ANNOTATE_COMMAND,
     CONFIG_KEYS,
     MAX_CONFIGS,
     MAX_REGIONS,
@@ -21,7 +22,7 @@ from sluice.api.base import (
 )
 from sluice.api.broker_config import OWNED_MESSAGE, RETENTION_DEFAULTS, owned_message_expression, owned_rule
 from sluice.api.capabilities import CapabilityStatus
-from sluice.api.certificates import KeysStatus
+from sluice.api.certificates import FirstExpiry, KeysStatus
 from sluice.api.choices import Role as Role
 from sluice.api.external import ExternalCluster
 from sluice.api.failover import Failover, SickLeader, SickLeaderStop, UncleanElectionRecord
@@ -494,6 +495,11 @@ class MessagingClusterStatus(Status):
         default=None,
         description="Ages of the cluster's certificates and CAs, and the progress of their rotation (`spec.keys`).",
     )
+    first_expiry: FirstExpiry | None = Field(
+        default=None,
+        description="The certificate that expires first, among the cluster's CAs, its nodes' certificates and the "
+        "certificates that you provide for listeners. Also set without `spec.keys`.",
+    )
     restore: RestoreStatus | None = Field(
         default=None, description="Status of the restore from an archive (`spec.restoreFrom`)."
     )
@@ -514,15 +520,15 @@ class MessagingClusterStatus(Status):
     )
     finalize: str | None = Field(
         default=None,
-        description=f"Last value of the annotation `{FINALIZE_ANNOTATION}` that Sluice has seen. To raise feature levels again, set another value.",
+        description=f"Last value of the annotation `{FINALIZE_ANNOTATION}` that Sluice has seen. To raise feature levels again, set another value with `{ANNOTATE_COMMAND}`.",
     )
     roll: str | None = Field(
         default=None,
-        description=f"Last value of the annotation `{ROLL_ANNOTATION}` that Sluice has seen. To restart nodes again, set another value.",
+        description=f"Last value of the annotation `{ROLL_ANNOTATION}` that Sluice has seen. To restart nodes again, set another value with `{ANNOTATE_COMMAND}`.",
     )
     rebalance: str | None = Field(
         default=None,
-        description=f"Last value of the annotation `{REBALANCE_ANNOTATION}` that Sluice has seen. To rebalance again, set another value.",
+        description=f"Last value of the annotation `{REBALANCE_ANNOTATION}` that Sluice has seen. To rebalance again, set another value with `{ANNOTATE_COMMAND}`.",
     )
     rebalance_advice: RebalanceAdviceStatus | None = Field(
         default=None,

@@ -46,6 +46,7 @@ def crd(kind: Kind) -> Schema:
         printer_column("Reason", f"{_READY}.reason"),
         printer_column("Message", f"{_READY}.message", wide=True),
         printer_column("Age", ".metadata.creationTimestamp", "date"),
+        *map(dict, kind.last_columns),
     ]
     return {
         "apiVersion": "apiextensions.k8s.io/v1",

@@ -122,6 +122,11 @@ class DeletedTopicStatus(Status):
     retention_paused_at: Timestamp | None = Field(
         default=None, description="When Sluice paused Kafka's retention for the topic."
     )
+    settings_reset_at: Timestamp | None = Field(
+        default=None,
+        description="When Sluice first found that someone had changed the settings that keep the records. If this is "
+        "set, records may be lost.",
+    )
     groups: int | None = Field(default=None, description="Number of consumer groups whose offsets are saved.")
     restored: Restoration | None = Field(
         default=None, description="Details of the restore. Present only after a Topic has started to restore the topic."

@@ -244,5 +244,17 @@ CONSUMER_GROUP: Final = Kind(
         ),
         printer_column("Group", ".status.groupId", wide=True),
     ),
+    last_columns=(
+        printer_column(
+            "Stuck",
+            '.status.conditions[?(@.type=="Stuck")].status',
+            text="True while the group is stuck in a partition",
+        ),
+        printer_column(
+            "Dead-Letters",
+            '.status.conditions[?(@.type=="DeadLettersWithinLimit")].reason',
+            text="Whether the waiting dead letters are within their limits",
+        ),
+    ),
     object_rules=(keep_cluster_rule("ConsumerGroup", "groupId", "origin"),),
 )

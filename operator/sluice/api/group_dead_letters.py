@@ -38,7 +38,7 @@ class DeadLetters(Model):
     max_records: int | None = Field(
         default=None,
         ge=0,
-        description="Highest allowed number of waiting dead letters. A dead letter is waiting if it is in the topic, no Redrive has read it, and it wasn't given up.",
+        description="Highest allowed number of waiting dead letters. A dead letter is waiting if it is in the topic, no Redrive has selected it, and it wasn't given up.",
     )
     max_seconds: int | None = Field(
         default=None, ge=0, description="Highest allowed age of the oldest waiting dead letter, in seconds."
@@ -46,6 +46,13 @@ class DeadLetters(Model):
     max_per_hour: int | None = Field(
         default=None, ge=0, description="Highest allowed number of waiting dead letters that arrived in the last hour."
     )
+
+
+class ReasonCount(Model):
+    """A failure reason, and how many waiting dead letters have it."""
+
+    reason: RecordText = Field(description="The failure reason in the dead letters' headers.")
+    records: int = Field(description="Number of waiting dead letters with this reason.")
 
 
 class DeadLettersReport(Model):
@@ -58,6 +65,10 @@ class DeadLettersReport(Model):
         default=None, description="True if `seconds` is a minimum, because Sluice hasn't read all waiting dead letters."
     )
     last_hour: int = Field(description="Number of waiting dead letters that arrived in the last hour.")
+    reason_counts: list[ReasonCount] | None = Field(
+        default=None,
+        description="The five most frequent failure reasons. Present only if Sluice has read every waiting dead letter.",
+    )
 
 
 class DeadLettersStatus(Model):
@@ -66,6 +77,14 @@ class DeadLettersStatus(Model):
     topic_id: str = Field(description="Kafka's id of the dead-letter topic.")
     redriven: dict[str, int] | None = Field(
         default=None, description="For each partition, the offset before which no dead letter is waiting."
+    )
+    redriven_ranges: dict[str, str] | None = Field(
+        default=None,
+        description="For each partition, later offsets whose dead letters aren't waiting either, such as `3-5,9`.",
+    )
+    unlisted_partitions: list[int] | None = Field(
+        default=None,
+        description="Partitions that are missing from `redrivenRanges`, because the topic has more than 10,000 such ranges. The number of waiting dead letters is still correct.",
     )
     redriven_by: list[str] | None = Field(
         default=None,

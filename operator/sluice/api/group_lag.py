@@ -52,6 +52,13 @@ class StuckPartition(Model):
         ),
     )
     since: Timestamp = Field(description="The time since which records have been waiting in the partition.")
+    member_busy: bool | None = Field(
+        default=None,
+        description=(
+            "True if the partition's member has committed an offset in another partition in the last five minutes. It "
+            "may not have reached this partition yet, so Sluice doesn't look for a record to skip."
+        ),
+    )
 
 
 class LagLimit(StrEnum):

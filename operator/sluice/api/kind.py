@@ -19,6 +19,7 @@ class Kind:
         name_field: the field with the name that an object claims in Kafka, in its spec and in its status.
         kept_event: the reason of the Event that says that a deleted object has left something in Kafka.
         columns: its own columns of ``kubectl get``.
+        last_columns: columns that were added after a release. They follow Age, so that no other column moves.
         object_rules: CEL rules that need the object's name or status.
     """
 
@@ -32,6 +33,7 @@ class Kind:
     name_field: str = ""
     kept_event: str = ""
     columns: tuple[Mapping[str, Any], ...] = ()
+    last_columns: tuple[Mapping[str, Any], ...] = ()
     object_rules: tuple[Mapping[str, Any], ...] = ()
 
 

@@ -112,7 +112,8 @@ class Listener(Model):
         ),
         cel(
             "self.type != 'ClusterIP' || !has(self.advertisedHost)",
-            "clients reach a ClusterIP listener through the names of its Services: remove advertisedHost",
+            "clients reach a ClusterIP listener through the names of its Services: remove advertisedHost, or set type "
+            "NodePort, which also works through kubectl port-forward",
         ),
         cel(
             "(self.authentication == 'OIDC') == has(self.oidc)",

@@ -210,6 +210,7 @@ class Reason(StrEnum):
     # ReplayJob
     PLANNED = "Planned"
     AWAITING_APPROVAL = "AwaitingApproval"
+    WAITING_FOR_REPLAY = "WaitingForReplay"
     APPROVED = "Approved"
     GLASS_BROKEN = "GlassBroken"
     RUNNING = "Running"

@@ -159,6 +159,7 @@ class ReplayJobSpec(Model):
             needs.ONLY_REDRIVE,
         ),
         cel("self.mode == 'Copy' || !has(self.source) || !has(self.source.archive)", needs.ARCHIVE_NEEDS_COPY),
+        cel("self.mode == 'Dismiss' || !has(self.source) || !has(self.source.positions)", needs.POSITIONS_NEED_DISMISS),
     )
 
     cluster_ref: ClusterReference = Field(
@@ -171,8 +172,8 @@ class ReplayJobSpec(Model):
         description=(
             "`Copy`: copies records from `source` to `target`. `Redrive`: sends the dead letters in `source` back to "
             "their topics, as set in `redrive`. `Rewind`: moves the committed offsets of a consumer group, as set in "
-            "`rewind`. `Dismiss`: gives up the waiting dead letters of `source.deadLettersOf`, so that they no longer "
-            "wait. It sends and deletes nothing."
+            "`rewind`. `Dismiss`: gives up the waiting dead letters of `source.deadLettersOf`, or those in `source.positions`, "
+            "so that they no longer wait. It sends and deletes nothing."
         ),
     )
     source_: Source | None = Field(
@@ -351,6 +352,8 @@ class ReplayJobSpec(Model):
         """Raise `ValueError` if two fields can't be used together."""
         if self.archive is not None and self.mode is not Mode.COPY:
             raise ValueError(needs.ARCHIVE_NEEDS_COPY)
+        if self.source_ and self.source_.positions and self.mode is not Mode.DISMISS:
+            raise ValueError(needs.POSITIONS_NEED_DISMISS)
         if self.redrive_ and self.source_ and self.source_.topic_ in self.redrive_.targets:
             raise ValueError(needs.ONTO_ITSELF)
         searches_target = self.ordering is Ordering.SKIP_SUPERSEDED or self.skip_present is not None
@@ -576,5 +579,9 @@ REPLAY_JOB: Final = Kind(
         printer_column("Percent", ".status.progress.percent", "integer"),
         printer_column("Records", ".status.progress.records", "integer"),
         printer_column("Group", ".spec.rewind.group", wide=True),
+    ),
+    last_columns=(
+        printer_column("Mode", ".spec.mode"),
+        printer_column("Dry-Run", ".spec.dryRun", "boolean", text="Whether Sluice only makes the plan"),
     ),
 )

@@ -21,6 +21,9 @@ DISMISS_NEEDS: Final = (
     "provenance, validation, excludeReplayed, skipPresent, ordering, allowRepeatsIn, pace, parallelism, backoffLimit, "
     "activeDeadlineSeconds and template"
 )
+POSITIONS_NEED_DISMISS: Final = (
+    "source.positions works only with mode Dismiss: remove it, and select the records with source.range or select"
+)
 ANOTHER_CLUSTER: Final = "target.clusterRef refers to the source's cluster: remove it, or set another cluster"
 ONTO_ITSELF: Final = (
     "dead letters can't be sent to the topic that they are read from: set another target in redrive.topics"

@@ -209,7 +209,16 @@ class ReplayPlan(Model):
     dead_letter_topic_id: str | None = Field(
         default=None, description="With `onInvalid: DeadLetter`: Kafka's id of the dead-letter topic."
     )
-    offsets: int = Field(description="Number of offsets in the range. The number of records can be lower.")
+    offsets: int = Field(
+        description="Number of offsets in the range, without `gaps`. The number of records can be lower."
+    )
+    gaps: dict[str, str] | None = Field(
+        default=None,
+        description=(
+            "With `mode: Redrive` or `Dismiss`: for each partition, the offsets between its `start` and `end` that "
+            "the plan leaves out, such as `3-5,9`. These dead letters are no longer waiting, or weren't chosen."
+        ),
+    )
     partitions: list[PartitionRange] = Field(default_factory=list, description="The range of each partition.")
     sharing: Sharing | None = Field(
         default=None,
@@ -263,3 +272,7 @@ class ReplayPlan(Model):
         """Worker of each partition, as currently assigned."""
         now = self.sharing.shards if self.sharing else [p.shard for p in self.partitions]
         return {p.place: shard for p, shard in zip(self.partitions, now, strict=True)}
+
+    def has_times(self, part: PartitionRange) -> bool:
+        """Whether times select among the records of one of the plan's partitions."""
+        return any((self.from_time, self.to_time, part.from_time, part.to_time))

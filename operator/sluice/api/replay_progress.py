@@ -105,6 +105,14 @@ class ReplayProgress(Model):
             "(`source.onExpired: Skip`)."
         ),
     )
+    unrecorded_partitions: list[int] | None = Field(
+        default=None,
+        description=(
+            "In a Redrive with filters or times: partitions in which the dead letters that were sent still count as "
+            "waiting. That happens if their offsets are too scattered to record, with `select.latestPerKey`, and if a "
+            "release before 0.6.0 ran a part of the Redrive."
+        ),
+    )
     checksum: int = Field(
         default=0,
         description=(

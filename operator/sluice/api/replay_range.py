@@ -78,8 +78,8 @@ class Start(Model):
         default=None,
         description=(
             "`Earliest` is the oldest record that is still in the partition. `Waiting`, which requires `mode: "
-            "Redrive` or `Dismiss`, is the first dead letter that no Redrive has read and that wasn't given up, "
-            "according to Sluice's ledger topic."
+            "Redrive` or `Dismiss`, is the first dead letter that no Redrive has handled and that wasn't given up, "
+            "according to Sluice's ledger topic. The range also leaves out later dead letters that no longer wait."
         ),
     )
     ago: Ago | None = Field(

@@ -104,6 +104,10 @@ class Rewind(Model):
             "!has(self.onExpired) || has(self.to.snapshot) || has(self.to.snapshotAt)",
             "onExpired applies only if to.snapshot or to.snapshotAt is set: remove onExpired",
         ),
+        cel(
+            "!has(self.onlyForward) || !self.onlyForward || !has(self.onlyBack) || !self.onlyBack",
+            "onlyBack and onlyForward are both true, so no offset could be moved: remove one of them",
+        ),
     )
 
     group: str = Field(min_length=1, max_length=1000, description="The consumer group's id in Kafka.")
@@ -120,6 +124,14 @@ class Rewind(Model):
         description=(
             "If true, offsets are only moved back, so that the group skips no records. An offset that would have to "
             "move forward isn't changed."
+        ),
+    )
+    only_forward: bool = Field(
+        default=False,
+        json_schema_extra=omit_default(),
+        description=(
+            "If true, offsets are only moved forward, so that the group reads no record again. An offset that has "
+            "already passed the requested position isn't changed. An undo still moves the group back."
         ),
     )
     on_expired: OnExpired | None = Field(
@@ -155,7 +167,7 @@ class RewoundPosition(Model):
         default=None,
         description=(
             "With `inAdvance`, the offset that an approval covers. It differs from `to` if `onlyBack` is set and the "
-            "group hasn't reached it yet."
+            "group hasn't reached it yet, or if `onlyForward` is set and the group has passed it."
         ),
     )
     next_record: int | None = Field(

@@ -9,6 +9,7 @@ from pydantic import Field, model_validator
 from sluice.api.base import Model, cel, pattern_message, rules
 from sluice.api.choices import OnExpired
 from sluice.api.objects import with_source_topic as with_source_topic  # released in this module
+from sluice.api.replay_positions import MOST_POSITIONS, DeadLetterPosition
 from sluice.api.replay_range import ORDERED, End, Range, Start
 from sluice.api.replay_target import MAX_TOPICS
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
@@ -23,6 +24,14 @@ _ONE_ID: Final = (
 _OVERRIDES: Final = (
     "source.range.overrides can't be used with source.topics: set the fields from, to and partitions in the entries of "
     "source.topics instead"
+)
+# CRDs of release 0.5.0 drop `positions`. What is left then must not be a valid request to give up a whole range.
+_POSITIONS_OR_RANGE: Final = "source.positions can't be combined with source.range: remove one of the two"
+_IS_DEFAULT_RANGE: Final = (
+    "has(self.range.from.at) && self.range.from.at == 'Earliest' && has(self.range.to.at) && "
+    "(!has(self.range.partitions) || self.range.partitions.size() == 0) && "
+    "(!has(self.range.overrides) || self.range.overrides.size() == 0) && self.range.latenessSeconds == 3600 && "
+    "(!has(self.range.readToEnd) || !self.range.readToEnd)"
 )
 
 
@@ -87,6 +96,7 @@ class Source(Model):
             _OVERRIDES,
         ),
         cel("!has(self.topics) || !has(self.archive) || !has(self.archive.topicId)", _ONE_ID),
+        cel(f"!has(self.positions) || !has(self.range) || ({_IS_DEFAULT_RANGE})", _POSITIONS_OR_RANGE),
     )
 
     topic_: str | None = Field(
@@ -126,6 +136,15 @@ class Source(Model):
         ),
     )
     range: Range = Field(default=Range(), description="The part of each topic that is replayed.")
+    positions: list[DeadLetterPosition] | None = Field(
+        default=None,
+        min_length=1,
+        max_length=MOST_POSITIONS,
+        description=(
+            "With `mode: Dismiss`: the dead letters to give up. Use it instead of `range`. All other dead letters "
+            "continue to wait. Positions that no longer wait are left out, with a warning in the plan."
+        ),
+    )
     on_expired: OnExpired = Field(
         default=OnExpired.FAIL,
         description=(
@@ -145,6 +164,8 @@ class Source(Model):
             raise ValueError(_OVERRIDES)
         if self.topics is not None and self.archive is not None and self.archive.topic_id is not None:
             raise ValueError(_ONE_ID)
+        if self.positions is not None and self.range != Range():
+            raise ValueError(_POSITIONS_OR_RANGE)
         return self
 
     @property

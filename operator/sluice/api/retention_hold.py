@@ -124,6 +124,11 @@ class RetentionHoldStatus(Status):
         default_factory=dict,
         description="For each topic, the sum of its partitions' first offsets at the time in `heldSince`. If the sum in Kafka rises above it, records were deleted, and Sluice reports the reason `HoldBroken`.",
     )
+    policy_reset_at: dict[str, Timestamp] = Field(
+        default_factory=dict,
+        description="For each topic whose `cleanup.policy` someone has changed during the hold, when Sluice first "
+        "found that change. Records may be lost, so Sluice reports the reason `HoldBroken` until the hold ends.",
+    )
 
 
 RETENTION_HOLD: Final = Kind(

@@ -8,6 +8,7 @@ from typing import Annotated, Final
 from pydantic import AfterValidator, Field
 
 from sluice.api.base import (
+    ANNOTATE_COMMAND,
     CONFIG_KEYS,
     MAX_CONFIGS,
     MAX_REGIONS,
@@ -280,7 +281,7 @@ class TopicStatus(Status):
     verification: TopicVerification | None = Field(
         default=None,
         description="The last full scan of the topic's records. To start a scan, run `kubectl sluice topic verify`, "
-        "or set the `sluice.dev/verify` annotation to a new value.",
+        f"or set the `sluice.dev/verify` annotation to a new value with `{ANNOTATE_COMMAND}`.",
     )
     retention: AppliedRetention | None = Field(
         default=None, description="The retention class that is applied to the topic in Kafka."
@@ -323,6 +324,14 @@ class TopicStatus(Status):
     )
 
 
+_FEWER_PARTITIONS: Final = (
+    "partitions can't be lower than the topic's current number, because Kafka can't remove partitions. If you need "
+    "fewer, create another topic, and copy the records with a ReplayJob"
+)
+_CURRENT_PARTITIONS: Final = (
+    "has(self.status) && has(self.status.partitions) ? self.status.partitions : oldSelf.spec.partitions"
+)
+
 TOPIC: Final = Kind(
     "Topic",
     "topics",
@@ -354,9 +363,10 @@ TOPIC: Final = Kind(
             " || (has(oldSelf.spec.partitions) && self.spec.partitions >= oldSelf.spec.partitions)"
             " || (has(self.status) && has(self.status.partitions) ? self.spec.partitions >= self.status.partitions"
             " : !has(oldSelf.spec.partitions))",
-            "partitions can't be lower than the topic's current number, because Kafka can't remove partitions: create "
-            "another topic, and copy the records with a ReplayJob",
+            _FEWER_PARTITIONS,
             field_path=".spec.partitions",
+            # The API server rejects string(number) + "text", because it can't estimate the cost.
+            message_expression=f'"set partitions back to %d: {_FEWER_PARTITIONS}".format([{_CURRENT_PARTITIONS}])',
         ),
     ),
 )

@@ -1,4 +1,4 @@
-"""Connections to the brokers of a cluster that Sluice runs, each by a port-forward to the broker's pod."""
+"""Connections to brokers inside Kubernetes, each by a port-forward to the broker's pod."""
 
 from __future__ import annotations
 
@@ -10,16 +10,15 @@ from typing import Final
 
 from kafka.protocol.metadata import MetadataRequest
 
-from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
+from sluice.browse.broker_pod_lookup import ForwardablePods, find_forwardable_pods
 from sluice.browse.session import NoRouteError
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings, split_address
 from sluice.kafka.wire.connection import Connection
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
+from sluice.kube.errors import KubeError, NotFoundError
 from sluice.kube.port_forward import forward_port
-from sluice.plan.browse.broker_pods import BrokerPods, find_broker_pods
 from sluice.plan.text import join_some
 
 _RESTARTING: Final = "If the broker is restarting, try again when it is ready"
@@ -28,10 +27,11 @@ _RESTARTING: Final = "If the broker is restarting, try again when it is ready"
 class PodRoute:
     """The way through the API server. It connects to no other pods than those of the cluster's brokers."""
 
-    def __init__(self, kube: Kube, cluster: Key) -> None:
+    def __init__(self, kube: Kube, cluster: Key | None) -> None:
         self._kube = kube
         self._cluster = cluster
-        self._port = 0
+        self._allowed = ForwardablePods("", {}, {})
+        """The pods that the last survey has found."""
         self._pods: dict[tuple[str, int], str] = {}
         """The pod behind each address that brokers advertise, and behind the bootstrap address."""
         self._tunnels: set[asyncio.Task[str]] = set()
@@ -65,10 +65,15 @@ class PodRoute:
                 if address not in self._pods or (self._last_break and is_bootstrap):
                     await self.survey(settings)
             if address not in self._pods:
-                raise ConnectionError(f"no running broker of {self._cluster} has this address. {_RESTARTING}")
+                raise ConnectionError(self._describe_unknown_address())
             return await self._connect_pod(self._pods[address])
         except (NoRouteError, KubeError) as error:
             raise ConnectionError(str(error)) from error
+
+    def _describe_unknown_address(self) -> str:
+        if self._allowed.service is None:
+            return f"no running broker of {self._cluster} has this address. {_RESTARTING}"
+        return f"this address doesn't start with the name of a running pod of {self._allowed.service}. {_RESTARTING}"
 
     async def survey(self, settings: ConnectionSettings) -> None:
         """Find a broker that answers, and learn from it which address belongs to which pod.
@@ -77,10 +82,10 @@ class PodRoute:
             NoRouteError: no broker can be reached this way.
             KafkaError: a broker refuses the credentials.
         """
-        brokers = await self._find_pods(settings)
-        self._port = brokers.port
+        self._allowed = await find_forwardable_pods(self._kube, self._cluster, settings.bootstrap_servers)
+        self._pods = {address: pod for address, pod in self._pods.items() if pod in self._allowed.ports}
         problems = []
-        for pod in brokers.names.values():
+        for pod in self._allowed.ports:
             self._last_break = ""
             try:
                 addresses = await self._ask_for_addresses(pod, settings)
@@ -89,14 +94,38 @@ class PodRoute:
                     raise
                 problems.append(f"{pod}: {error}{f', {self._last_break}' if self._last_break else ''}")
             else:
-                known = {address: brokers.names[node] for address, node in addresses.items() if node in brokers.names}
+                known = self._match_pods(addresses)
                 self._pods |= known | dict.fromkeys(map(split_address, settings.bootstrap_servers), pod)
                 return
         self._last_break = "no broker answers"
+        namespace = self._allowed.namespace
+        if self._allowed.service is None:
+            no_pod = "the cluster has no pod"
+            check = f"kubectl sluice status -n {namespace} shows that the cluster is ready"
+        else:
+            no_pod = f"{self._allowed.service} has no running pod with that port"
+            check = f"kubectl get pods -n {namespace} shows that the brokers are ready"
         raise NoRouteError(
-            f"no broker answers by port-forward ({join_some(problems) or 'the cluster has no pod'}). Try again when"
-            f" kubectl sluice status -n {self._cluster.namespace} shows that the cluster is ready"
+            f"no broker answers by port-forward ({join_some(problems) or no_pod}). Try again when {check}"
         )
+
+    def _match_pods(self, addresses: dict[tuple[str, int], int]) -> dict[tuple[str, int], str]:
+        """Return the pod of each advertised address that has one. ``addresses`` contains the brokers' node ids.
+
+        Raises:
+            NoRouteError: no address belongs to a pod of the Service.
+        """
+        pods = {address: self._allowed.find_pod(address[0], node) for address, node in addresses.items()}
+        known = {address: pod for address, pod in pods.items() if pod is not None}
+        if addresses and not known and self._allowed.service is not None:
+            hosts = join_some(sorted({host for host, _ in addresses}))
+            raise NoRouteError(
+                f"a port-forward isn't possible, because the brokers' advertised addresses ({hosts}) don't start "
+                f"with the names of the pods of {self._allowed.service}. Use a listener that advertises the pods' "
+                "names, such as a Strimzi listener of type internal, or run the command where the brokers can be "
+                "reached"
+            )
+        return known
 
     async def _connect_pod(self, pod: str) -> socket.socket:
         """A connection to the listener's port of a broker's pod.
@@ -105,15 +134,17 @@ class PodRoute:
             NoRouteError: the person lacks the permission.
             OSError: the pod doesn't run.
         """
-        namespace = self._cluster.namespace
+        namespace = self._allowed.namespace
+        if pod not in self._allowed.ports:  # another connection's survey has just found that it is gone
+            raise ConnectionError(f"pod {pod} doesn't run at the moment. {_RESTARTING}")
         try:
-            sock, tunnel = await forward_port(self._kube, namespace, pod, self._port)
+            sock, tunnel = await forward_port(self._kube, namespace, pod, self._allowed.ports[pod])
         except KubeError as error:
             if error.code == 403:
+                other_way = ", or use a User whose spec.listener can be reached from here"
                 raise NoRouteError(
                     f"you don't have permission to port-forward to pod {namespace}/{pod}. Ask for the verbs get and "
-                    f"create on pods/portforward in namespace {namespace}, or use a User whose spec.listener can be "
-                    "reached from here"
+                    f"create on pods/portforward in namespace {namespace}{'' if self._allowed.service else other_way}"
                 ) from error
             self._last_break = self._last_break or "the pod can't be reached"
             why = f"the pod doesn't exist at the moment. {_RESTARTING}" if isinstance(error, NotFoundError) else error
@@ -144,18 +175,3 @@ class PodRoute:
         finally:
             connection.close()
         return {(broker.host, broker.port): broker.node_id for broker in response.brokers}
-
-    async def _find_pods(self, settings: ConnectionSettings) -> BrokerPods:
-        try:
-            return find_broker_pods(await self._kube.get(API_VERSION, *self._cluster), settings.bootstrap_servers)
-        except ForbiddenError as error:
-            if error.code == 401:
-                raise
-            raise NoRouteError(
-                "a port-forward isn't possible, because the names of the brokers' pods are unknown. If Sluice runs "
-                "the cluster, ask for permission to get the MessagingCluster, and for the verbs get and create on "
-                f"pods/portforward in namespace {self._cluster.namespace}. Otherwise run the command where the "
-                "brokers can be reached"
-            ) from error
-        except LookupError as error:
-            raise NoRouteError(error.args[0]) from error

@@ -11,6 +11,7 @@ from typing import Final
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, key_of
 from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
+from sluice.browse.external_credentials import ExternalCredentials, read_external_credentials
 from sluice.browse.route import open_route
 from sluice.browse.session import BrowseError, KafkaSession, NoUserError
 from sluice.kafka.errors import KafkaError
@@ -36,6 +37,25 @@ class UserCredentials:
     settings: ConnectionSettings
     body: Body = field(default_factory=dict, compare=False, repr=False)
 
+    @property
+    def identity(self) -> str:
+        """The User, for messages."""
+        return str(self.user)
+
+
+SessionCredentials = UserCredentials | ExternalCredentials
+
+
+async def read_user(kube: Kube, user: Key) -> Body:
+    """Read a User. Raises `NoUserError` if the person may not, and `BrowseError` if it doesn't exist."""
+    body = await _get_permitted(kube, API_VERSION, user)
+    if body is None:
+        raise BrowseError(
+            f"{user} doesn't exist: specify another User (kubectl get users.sluice.dev -A lists them). Use "
+            "NAMESPACE/NAME if it is in another namespace"
+        )
+    return body
+
 
 async def read_credentials(kube: Kube, user: Key, cluster: Key | None = None) -> UserCredentials:
     """Read a User and its Secret, with the person's own permissions.
@@ -44,19 +64,14 @@ async def read_credentials(kube: Kube, user: Key, cluster: Key | None = None) ->
         NoUserError: the person may not read one of the two, or the Secret has no usable credentials.
         BrowseError: the User doesn't exist, or isn't of ``cluster``.
     """
-    body = await _get_permitted(kube, API_VERSION, user)
-    if body is None:
-        raise BrowseError(
-            f"{user} doesn't exist: specify another User (kubectl get users.sluice.dev -A lists them). Use "
-            "NAMESPACE/NAME if it is in another namespace"
-        )
+    body = await read_user(kube, user)
     if cluster not in (None, own := next(clusters_of(body))):
         raise BrowseError(f"{user} belongs to {own}: specify a User of {cluster}")
     return await read_user_secret(kube, body)
 
 
 @asynccontextmanager
-async def open_session_as(kube: Kube, credentials: UserCredentials) -> AsyncIterator[KafkaSession]:
+async def open_session_as(kube: Kube, credentials: SessionCredentials) -> AsyncIterator[KafkaSession]:
     """A session with these credentials, and with those that replace them in the Secret.
 
     Raises:
@@ -67,21 +82,22 @@ async def open_session_as(kube: Kube, credentials: UserCredentials) -> AsyncIter
         try:
             settings = await stack.enter_async_context(open_route(kube, credentials.cluster, credentials.settings))
         except KafkaError as error:
-            raise NoUserError(f"{credentials.user} can't connect: {error}") from error
-        session = KafkaSession(settings, str(credentials.user), credentials.cluster, credentials.user)
+            raise NoUserError(f"{credentials.identity} can't connect: {error}") from error
+        user = credentials.user if isinstance(credentials, UserCredentials) else None
+        session = KafkaSession(settings, credentials.identity, credentials.cluster, user)
         stack.push_async_callback(session.close)
         stack.callback(asyncio.create_task(_follow_secret(kube, session, credentials)).cancel)
         yield session
 
 
-async def _follow_secret(kube: Kube, session: KafkaSession, credentials: UserCredentials) -> None:
+async def _follow_secret(kube: Kube, session: KafkaSession, credentials: SessionCredentials) -> None:
     """Give the session the Secret's newest credentials, and withdraw them while the person may not read it."""
     route = session.settings.route
     while True:
         await asyncio.sleep(RENEWAL_SECONDS)
         try:
             previous = credentials
-            credentials = await read_credentials(kube, credentials.user, credentials.cluster)
+            credentials = await _read_again(kube, credentials)
         except BrowseError as error:
             session.withdraw(str(error))
         except KubeError:
@@ -90,6 +106,12 @@ async def _follow_secret(kube: Kube, session: KafkaSession, credentials: UserCre
             session.settings = replace(credentials.settings, route=route)
             if credentials != previous:
                 await session.close()  # the admin client connects again, with the new login
+
+
+async def _read_again(kube: Kube, credentials: SessionCredentials) -> SessionCredentials:
+    if isinstance(credentials, UserCredentials):
+        return await read_credentials(kube, credentials.user, credentials.cluster)
+    return await read_external_credentials(kube, credentials.cluster, credentials.secret)
 
 
 async def read_user_secret(kube: Kube, body: Body) -> UserCredentials:

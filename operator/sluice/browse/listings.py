@@ -7,10 +7,13 @@ None if a file has the credentials.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from sluice.api.objects import Body, InvalidSpecError, Key, parse
+from sluice.api.topic import CLEANUP_POLICY
+from sluice.browse.holds import VisibleHolds
 from sluice.browse.listings_groups import read_group_facts, read_group_rows
 from sluice.browse.listings_sources import ListingSources
 from sluice.browse.multi_user_reader import CombinedReader
@@ -18,6 +21,7 @@ from sluice.browse.session import BrowseError, KafkaSession
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.errors import KafkaError
 from sluice.plan.browse.group_views import GroupAnswers, GroupDetails, GroupListing, detail_group, list_unlisted_topics
+from sluice.plan.browse.hold_views import index_by_topic
 from sluice.plan.browse.topic_views import (
     PartitionRow,
     SettingRow,
@@ -47,7 +51,8 @@ async def list_topics(
 ) -> TopicListing:
     """All topics of a cluster, internal ones too."""
     sources = ListingSources(kube, session, namespace, cluster)
-    rows, _ = await _read_topics(sources, await sources.list_objects("Topic", needed=True), None)
+    bodies = await sources.list_objects("Topic", needed=True)
+    rows, _ = await _read_topics(sources, bodies, None, await sources.list_holds())
     return await sources.sign(TopicListing(rows))
 
 
@@ -61,7 +66,8 @@ async def describe_topic(
     """
     sources = ListingSources(kube, session, namespace, cluster)
     body = (await sources.list_objects("Topic", needed=True)).get(name)
-    (row,), partitions = await _read_topics(sources, {name: body}, [name])
+    holds = await sources.list_holds()
+    (row,), partitions = await _read_topics(sources, {name: body}, [name], holds)
     if body is None and not row.in_kafka:
         if row.in_kafka is None and sources.kafka is not None:
             raise BrowseError(f"topic {name} can't be shown: {await sources.explain_absence()}")
@@ -70,6 +76,12 @@ async def describe_topic(
             f"topic {name} has no Topic object, and {cause}. To see the topics, run kubectl sluice topic list"
         )
     settings = await _read_settings(sources, name) if row.in_kafka else None
+    has_no_cleanup = SettingRow(CLEANUP_POLICY, "", own=True) in (settings or ())
+    if has_no_cleanup and not row.holds and not holds.is_complete:
+        sources.notes.append(
+            f"the topic's {CLEANUP_POLICY} is empty, so Kafka deletes no records. The cause may be a RetentionHold "
+            "that you can't list"
+        )
     readers = await read_group_rows(sources, await sources.list_objects("ConsumerGroup"), name)
     groups = tuple(group for group in readers if not group.internal)
     access = await _read_access(sources, name)
@@ -126,7 +138,7 @@ async def describe_group(sources: ListingSources, name: str, body: Body | None) 
 
 
 async def _read_topics(
-    sources: ListingSources, bodies: Mapping[str, Body | None], names: list[str] | None
+    sources: ListingSources, bodies: Mapping[str, Body | None], names: list[str] | None, holds: VisibleHolds
 ) -> tuple[tuple[TopicRow, ...], Partitions]:
     """Rows and partitions of the named topics; for None, of all that Kafka shows or that have an object."""
     partitions: Partitions = {}
@@ -139,6 +151,8 @@ async def _read_topics(
         summarise_topic(name, bodies.get(name), partitions.get(name), now, missing=name in missing)
         async for name in iterate_cooperatively(sorted({*bodies, *partitions}))
     ]
+    by_topic = index_by_topic(holds.holds)
+    rows = [replace(row, holds=by_topic[row.name]) if row.name in by_topic else row for row in rows]
     if sources.kafka is None or any(row.object is None and not row.internal for row in rows):
         sources.note_missing_objects("Topic")
     return tuple(rows), partitions

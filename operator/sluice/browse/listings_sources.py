@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, ready_condition
+from sluice.browse.holds import VisibleHolds, read_holds
 from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import KafkaSession, is_denied
 from sluice.kafka.admin.client import KafkaAdmin
@@ -67,6 +68,12 @@ class ListingSources:
                     raise
                 self._unlisted[kind] = lack
         return index_by_kafka_name(body for body in bodies if next(clusters_of(body), None) == self._cluster)
+
+    async def list_holds(self) -> VisibleHolds:
+        """The RetentionHolds of the cluster's topics. With credentials from a file and no cluster, none are known."""
+        if self._kube is None or self._cluster is None:
+            return VisibleHolds((), is_complete=False)
+        return await read_holds(self._kube, self._namespace, [self._cluster])
 
     def note_missing_objects(self, kind: str) -> None:
         """Record that something in the view has no object of this kind, which may be one that the person can't list."""

@@ -115,7 +115,8 @@ class CombinedReader:
         if self._pool is not None and await self._pool.is_standby():
             return f"{cause}. {missing_permission_notes.USE_PRIMARY}"
         obstacles = await self._list_obstacles([permission])
-        return ". ".join([cause, advice or "Add that permission to the ACLs of a User", *obstacles])
+        acls = "that user's ACLs" if self._pool is None else "the ACLs of a User"
+        return ". ".join([cause, advice or f"Add that permission to {acls}", *obstacles])
 
     async def list_notes(self) -> list[str]:
         """Return the notes that explain what failures and missing permissions leave out of the view, and what to do."""
@@ -131,6 +132,8 @@ class CombinedReader:
         notes += await self._list_obstacles(lacking)
         if left_out := max(map(self._count_left_out, lacking), default=0):
             notes.append(missing_permission_notes.describe_left_out_users(left_out))
+        elif needs_permissions and self._pool is None:
+            notes.append(missing_permission_notes.ADD_PERMISSIONS_IN_KAFKA)
         elif needs_permissions:
             notes.append(missing_permission_notes.ADD_PERMISSIONS)
         return [*self.failures, *notes]

@@ -178,7 +178,7 @@ class RecordProducer:
             )
             answer = await (await brokers.broker(leader, "records")).call(request, 4)
             if answer.error_code == 31:  # Kafka's answer to a user who may write to no topic
-                denial = f"{self._session.identity} may not write: choose a User with an ACL for Write"
+                denial = f"{self._session.identity} may not write: {self._session.advise_acl('Write')}"
                 raise BrowseError(self._session.expected_denial or denial)
             check_error_code(answer.error_code, "asking for a producer id")
             self._identity = answer.producer_id, answer.producer_epoch

@@ -107,8 +107,8 @@ class _Retries:
         except MissingPermissionError as error:
             raise BrowseError(
                 self._session.expected_denial
-                or f"{self._session.identity} may not read topic {self._topic}: choose a User with an ACL for Read on"
-                " it. If its credentials were just revoked, try again"
+                or f"{self._session.identity} may not read topic {self._topic}: "
+                f"{self._session.advise_acl('Read on it')}. If its credentials were just revoked, try again"
             ) from error
         except KafkaRefusedError as error:
             raise BrowseError(self._session.describe_error(error)) from error

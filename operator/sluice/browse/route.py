@@ -9,9 +9,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from sluice.browse.session import NoRouteError
-from sluice.kafka.settings import ConnectionSettings, split_address
+from sluice.kafka.settings import ConnectionSettings, split_address, with_port
 from sluice.kafka.wire.connection import CONNECT_SECONDS, connect_socket
-from sluice.plan.browse.broker_pods import parse_inside_listener
+from sluice.plan.browse.service_pods import parse_service_address
 
 if TYPE_CHECKING:
     from sluice.api.objects import Key
@@ -22,12 +22,15 @@ _HEAD_START_SECONDS: Final = 0.3
 
 
 @asynccontextmanager
-async def open_route(kube: Kube, cluster: Key, settings: ConnectionSettings) -> AsyncIterator[ConnectionSettings]:
+async def open_route(
+    kube: Kube, cluster: Key | None, settings: ConnectionSettings
+) -> AsyncIterator[ConnectionSettings]:
     """The settings by which the cluster can be reached during the block.
 
     Raises: NoRouteError: there is no way. KafkaError: brokers refuse the credentials.
 
     Both a direct connection and a port-forward are tried, and the direct one gets a short head start.
+    ``cluster`` is None if no MessagingCluster is known for the address.
     """
     from sluice.browse.broker_port_forwarding import PodRoute
 
@@ -35,7 +38,7 @@ async def open_route(kube: Kube, cluster: Key, settings: ConnectionSettings) -> 
     direct = asyncio.create_task(find_direct_obstacle(settings))
 
     # From here, a name inside of Kubernetes may lead to another server, and only TLS would reveal that.
-    prefers_direct = settings.tls or parse_inside_listener(settings.bootstrap_servers) is None
+    prefers_direct = settings.tls or not is_inside_kubernetes(settings)
 
     def is_direct() -> bool:
         return prefers_direct and direct.done() and direct.result() is None
@@ -48,12 +51,19 @@ async def open_route(kube: Kube, cluster: Key, settings: ConnectionSettings) -> 
                 await route.survey(settings)
             except NoRouteError as error:
                 if (obstacle := await direct) is not None:
-                    raise NoRouteError(f"{cluster} can't be reached from here ({obstacle}), and {error}") from error
+                    what = cluster or "the brokers"
+                    raise NoRouteError(f"{what} can't be reached from here ({obstacle}), and {error}") from error
                 prefers_direct = True  # it is the only way
         yield settings if is_direct() else replace(settings, route=route.connect)
     finally:
         direct.cancel()
         await route.close()
+
+
+def is_inside_kubernetes(settings: ConnectionSettings) -> bool:
+    """Whether a bootstrap server certainly has a name that only the DNS of a Kubernetes cluster resolves."""
+    address = parse_service_address([with_port(server) for server in settings.bootstrap_servers])
+    return address is not None and address.is_certain
 
 
 async def find_direct_obstacle(settings: ConnectionSettings) -> str | None:

@@ -26,11 +26,10 @@ class InvalidRangeError(BrowseError):
 
 
 class NoUserError(BrowseError):
-    """The person can use no User that has the permissions. ``cause`` is the message without advice about flags."""
+    """The person can use no credentials that have the permissions."""
 
     def __init__(self, cause: str, *, may_name_user: bool = False) -> None:
         super().__init__(f"{cause}, or specify one with --user [NAMESPACE/]NAME" if may_name_user else cause)
-        self.cause = cause
 
 
 class NoRouteError(BrowseError):
@@ -48,8 +47,8 @@ class KafkaSession:
     Attributes:
         identity: whose credentials these are, for messages: ``User shop/auditor``, or ``the user in client.json``.
         cluster: the MessagingCluster; None if a file has the credentials, and no cluster was named.
-        user: the User; None if a file has the credentials.
-        pool: the person's other Users; None if a file has the credentials.
+        user: the User; None if the credentials don't belong to one.
+        pool: the person's other Users; None if the credentials don't belong to a User.
         expected_denial: the message for Kafka's refusal, if the User's ACLs don't cover the command's topic.
     """
 
@@ -102,6 +101,10 @@ class KafkaSession:
             yield brokers
         finally:
             brokers.close()
+
+    def advise_acl(self, acl: str) -> str:
+        """The solution to a missing ACL, such as ``Write``. Without a User, there may be no other User to choose."""
+        return f"{'give that user' if self.user is None else 'choose a User with'} an ACL for {acl}"
 
     def describe_error(self, error: KafkaError) -> str:
         """The error as a message for the person: Kafka's refusals are about this session's user, not the operator."""

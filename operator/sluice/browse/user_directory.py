@@ -85,6 +85,11 @@ class UserDirectory:
             if _identify_listener(body) in lost:
                 self.obstacles.setdefault(name, f"{name} has a listener that can't be reached from here")
 
+    def is_any_unready(self, names: Iterable[str]) -> bool:
+        """Whether one of these Users could be used if it were ready."""
+        bodies = (self._bodies[name] for name in names)
+        return any(_is_unready(body) and _find_lasting_obstacle(body) is None for body in bodies)
+
     def list_obstacles(self, names: Iterable[str]) -> list[str]:
         """The reasons that some of these Users can't be used."""
         return [self.obstacles[name] for name in names if name in self.obstacles]
@@ -106,11 +111,18 @@ async def read_user_directory(kube: Kube, namespace: str, cluster: Key) -> UserD
 
 
 def _find_obstacle(user: Body) -> str | None:
+    return "isn't Ready" if _is_unready(user) else _find_lasting_obstacle(user)
+
+
+def _is_unready(user: Body) -> bool:
     ready = ready_condition(user)
     # A User whose ACLs reach beyond its tenant's prefixes keeps its credentials, and its permissions within them.
-    works = ready.get("status") == "True" or ready.get("reason") == Reason.OUTSIDE_TENANT
-    if not works or "deletionTimestamp" in user["metadata"]:
-        return "isn't Ready"
+    return ready.get("status") != "True" and ready.get("reason") != Reason.OUTSIDE_TENANT
+
+
+def _find_lasting_obstacle(user: Body) -> str | None:
+    if "deletionTimestamp" in user["metadata"]:
+        return "is being deleted"
     if (kind := user["spec"].get("authentication")) in ("ServiceAccount", "OIDC", "External"):
         return f"uses {kind} authentication, which requires a client configuration file"
     if kind == "None":

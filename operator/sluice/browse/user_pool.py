@@ -8,26 +8,26 @@ from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from typing import Final
 
-from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, ready_condition
 from sluice.browse.cluster_and_topic_lookup import describe_similar_topics
 from sluice.browse.credentials import UserCredentials, open_session_as
+from sluice.browse.external_credentials import External, read_external, read_external_credentials
 from sluice.browse.session import BrowseError, KafkaSession, NoUserError
 from sluice.browse.user_directory import UserDirectory, read_user_directory
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError
 from sluice.plan.browse.missing_permission_notes import recommend_users
 from sluice.plan.browse.user_acls import KafkaPermission, UserAcls, read_user_acls
 from sluice.plan.browse.user_choice import (
+    KafkaAction,
     KafkaNeed,
     cover_need,
     describe_missing_credentials,
     describe_missing_user,
+    describe_unready_users,
     rank_users,
 )
 from sluice.plan.browse.user_combination import UserCombination, assign_names, combine_users
-from sluice.plan.read_only import says_read_only
 
 DIRECTORY_SECONDS: Final = 30.0
 """Age at which the Users are listed again, so that a live view follows their changes."""
@@ -60,10 +60,14 @@ class UserPool:
         self._first = ""
         """The User of the session that the command got."""
         self._choosing = asyncio.Lock()
+        self._anonymous = AsyncExitStack()
         self.named: UserAcls | None = None
 
     async def open_best(self, need: KafkaNeed) -> KafkaSession:
-        """The session of the best User for the need, or of the next one if that User can't connect."""
+        """The session of the best User for the need, or of the next one if that User can't connect.
+
+        If there are no Users, and an external cluster needs no credentials, a session for reading uses none.
+        """
         directory = await self._read_directory()
         failures = []
         ranked = [user.name for user in rank_users(directory.users, need)]
@@ -79,25 +83,38 @@ class UserPool:
                 break
         if failures:
             raise failures[0]
-        raise await self._explain_no_user(directory, need, ranked)
+        external = await self._read_external()
+        is_open = external is not None and "authentication" not in external
+        # Sluice is the anonymous user there too, and nobody should write as Sluice without having chosen to.
+        if is_open and not directory.users and need.action != KafkaAction.WRITE:
+            anonymous = await read_external_credentials(self._kube, self._cluster, None)
+            return await self._anonymous.enter_async_context(open_session_as(self._kube, anonymous))
+        raise await self._explain_no_user(directory, need, ranked, external)
 
-    async def _explain_no_user(self, directory: UserDirectory, need: KafkaNeed, ranked: list[str]) -> NoUserError:
+    async def _explain_no_user(
+        self, directory: UserDirectory, need: KafkaNeed, ranked: list[str], external: External | None
+    ) -> NoUserError:
         """The error for a need that no User with readable credentials meets. ``ranked`` are the Users that fit it."""
         if directory.is_hidden:
             obstacles = ["you don't have permission to list the Users there"]
         else:
             obstacles = directory.list_obstacles(ranked)
-        is_read_only = await self._is_read_only()
-        describe = describe_missing_credentials if is_read_only else describe_missing_user
-        why = describe(self._namespace, str(self._cluster), need, obstacles)
+        may_name_user = True
+        if external is not None and (external.get("readOnly") or not directory.users):
+            why = describe_missing_credentials(self._namespace, self._cluster, need, obstacles, external)
+            may_name_user = False
+        elif directory.is_any_unready(ranked):
+            why = describe_unready_users(self._namespace, str(self._cluster), need, obstacles)
+        else:
+            why = describe_missing_user(self._namespace, str(self._cluster), need, obstacles)
         typo = need.topic and await describe_similar_topics(self._kube, self._namespace, self._cluster, need.topic)
-        return NoUserError(f"{typo} Otherwise, {why}" if typo else why, may_name_user=not is_read_only)
+        return NoUserError(f"{typo} Otherwise, {why}" if typo else why, may_name_user=may_name_user)
 
-    async def _is_read_only(self) -> bool:
-        """Whether the cluster is known to be read-only. The person may not be allowed to read it."""
-        with suppress(ForbiddenError):
-            return says_read_only(await self._kube.get(API_VERSION, *self._cluster))
-        return False
+    async def _read_external(self) -> External | None:
+        """The cluster's ``spec.external``, if it is known to have one. The person may not be allowed to read it."""
+        with suppress(NoUserError):
+            return await read_external(self._kube, self._cluster)
+        return None
 
     async def open_named(self, credentials: UserCredentials, need: KafkaNeed) -> KafkaSession:
         """The session of the User that the person named. Kafka decides whether it has the permission, not its spec."""
@@ -213,7 +230,7 @@ class UserPool:
         """Close all sessions."""
         opened = self._open
         self._open = {}
-        await asyncio.gather(*(entry.closing.aclose() for entry in opened.values()))
+        await asyncio.gather(*(entry.closing.aclose() for entry in opened.values()), self._anonymous.aclose())
 
     async def _read_directory(self) -> UserDirectory:
         if self._directory is None or self._clock() - self._listed_at > DIRECTORY_SECONDS:

@@ -8,6 +8,7 @@ import typer
 
 from sluice.cli.browse.options import OfCluster
 from sluice.cli.options import Context, ManifestOutput, Namespace, add_commands, parse_seconds
+from sluice.cli.replay.selection_options import SkipUnroutable
 
 JobName = Annotated[
     str | None,
@@ -53,6 +54,14 @@ def rewind(
     only_back: Annotated[
         bool, typer.Option("--only-back", help="Never move offsets forward, so that no record is skipped.")
     ] = False,
+    only_forward: Annotated[
+        bool,
+        typer.Option(
+            "--only-forward",
+            help="Never move offsets back, so that no record is read again. This is also set if the plan moves nothing"
+            " back.",
+        ),
+    ] = False,
     yes: Annotated[
         bool, typer.Option("--yes", "-y", help="Don't ask for confirmation before skipping unread records.")
     ] = False,
@@ -84,7 +93,7 @@ def rewind(
     The offsets are moved as soon as the group's consumers have stopped. To restore the previous offsets, run kubectl
     sluice replay undo. Exits with code 0 if the offsets were moved.
 
-    To skip a poison record at offset 37 in partition 2 of orders, use --topic orders:2 --to 38.
+    To skip a poison record at offset 37 in partition 2 of orders, use --topic orders:2 --to 38 --only-forward.
     """
     from sluice.cli.group_rewind import fill_in_rewind, run_rewind
     from sluice.cli.replay.create import ReplayFlags
@@ -100,6 +109,7 @@ def rewind(
         topics=tuple(topic or ()),
         wait_seconds=wait,
         only_back=only_back,
+        only_forward=only_forward,
         skip_expired=skip_expired,
         allow_repeats_in=tuple(allow_repeats_in or ()),
     )
@@ -124,6 +134,7 @@ def redrive(
             "--accept-reordering", help="Allow dead letters to be written after newer records that have the same key."
         ),
     ] = False,
+    skip_unroutable: SkipUnroutable = False,
     records_per_second: Annotated[int | None, typer.Option(min=1, help="Maximum number of records per second.")] = None,
     yes: Annotated[
         bool,
@@ -156,6 +167,7 @@ def redrive(
         dry_run=dry_run,
         topics=tuple(topic or ()),
         accept_reordering=accept_reordering,
+        skip_unroutable=skip_unroutable,
         records_per_second=records_per_second,
         allow_repeats_in=tuple(allow_repeats_in or ()),
     )
@@ -167,12 +179,20 @@ def redrive(
 def dismiss(
     group: Annotated[str, typer.Argument(metavar="GROUP", help="Name of the ConsumerGroup, or its groupId.")],
     *,
+    only: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="POSITIONS",
+            help="Give up only the dead letters at these positions, as topic tail and topic search print them. "
+            "Separate positions and ranges with commas, as in 0:3,0:7-9,1:4. Can be repeated.",
+        ),
+    ] = None,
     through: Annotated[
         list[str] | None,
         typer.Option(
             metavar="PARTITION:OFFSET",
-            help="Give up only the dead letters in this partition, up to and including this offset. Can be repeated. "
-            "Default: all waiting dead letters.",
+            help="Give up all waiting dead letters in this partition, up to and including this offset. Can be "
+            "repeated.",
         ),
     ] = None,
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Don't ask for confirmation.")] = False,
@@ -184,12 +204,13 @@ def dismiss(
 ) -> None:
     """Give up a group's dead letters that can never be processed, so that they no longer wait.
 
-    Nothing is sent or deleted. The command shows what it gives up, and asks for confirmation. Exits with code 0 if the
-    dead letters were given up, or if none are waiting.
+    Without --only and --through, all waiting dead letters are given up. Nothing is sent or deleted. The command shows
+    what it gives up, and asks for confirmation. Exits with code 0 if the dead letters no longer wait.
     """
     from sluice.cli.group_dismiss import fill_in_dismissal, run_dismiss
     from sluice.cli.replay.create import ReplayFlags
 
     flags = ReplayFlags(name or "", cluster="", source=None, target=None, start=None, end=None, dry_run=dry_run)
     request = fill_in_dismissal(group, flags, namespace, context)
-    raise typer.Exit(run_dismiss(request, through or (), output.value if output else None, context, yes=yes))
+    form = output.value if output else None
+    raise typer.Exit(run_dismiss(request, only or (), through or (), form, context, yes=yes))

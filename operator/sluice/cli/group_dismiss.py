@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import typer
@@ -13,6 +13,7 @@ from sluice.api.base import API_VERSION
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.replay import Mode
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_positions import MOST_POSITIONS, DeadLetterPosition
 from sluice.api.replay_range import From
 from sluice.cli.group_redrive import print_tail_commands
 from sluice.cli.group_replay import find_group, find_refusal, follow_replay, place_job, print_refusal
@@ -24,7 +25,9 @@ from sluice.cli.replay.plan_output import describe_after_phase, print_plan
 from sluice.cli.replay.prompts import plan_dry_run
 from sluice.cli.usage_errors_and_suggestions import fail, is_interactive, list_place_flags, print_failure
 from sluice.kube.client import Kube
+from sluice.plan.browse.position_ranges import parse_position_list
 from sluice.plan.browse.positions import parse_position
+from sluice.plan.replay.chosen_positions import collect_offsets, list_positions
 from sluice.plan.text import format_count
 
 
@@ -37,20 +40,26 @@ class DismissalRequest:
     cluster_ref: Mapping[str, Any]
     group: str
     topic: str
+    positions: Sequence[DeadLetterPosition] = ()
 
     def build_manifest(self, ends: Mapping[int, int]) -> dict[str, Any]:
-        """The ReplayJob that gives up the waiting dead letters before ``ends``; all of them if that is empty."""
-        chosen: dict[str, Any] = {"from": {"at": From.WAITING.value}}
-        if ends:
-            chosen["partitions"] = sorted(ends)
-            chosen["overrides"] = [{"partition": number, "to": {"offset": end}} for number, end in sorted(ends.items())]
-        source = {"deadLettersOf": self.group, "range": chosen}
+        """The ReplayJob that gives up the ``positions``, or the dead letters before ``ends``, or else all that wait."""
+        source = {"deadLettersOf": self.group, **self._build_choice(ends)}
         return {
             "apiVersion": API_VERSION,
             "kind": "ReplayJob",
             "metadata": {"name": self.flags.name, "namespace": self.namespace},
             "spec": {"clusterRef": self.cluster_ref, "mode": Mode.DISMISS.value, "source": source},
         }
+
+    def _build_choice(self, ends: Mapping[int, int]) -> dict[str, Any]:
+        if self.positions:
+            return {"positions": [position.manifest() for position in self.positions]}
+        chosen: dict[str, Any] = {"from": {"at": From.WAITING.value}}
+        if ends:
+            chosen["partitions"] = sorted(ends)
+            chosen["overrides"] = [{"partition": number, "to": {"offset": end}} for number, end in sorted(ends.items())]
+        return {"range": chosen}
 
 
 @with_kubernetes
@@ -66,10 +75,20 @@ async def fill_in_dismissal(kube: Kube, name: str, flags: ReplayFlags, namespace
 
 
 def run_dismiss(
-    request: DismissalRequest, through: Sequence[str], output: str | None, context: str | None, *, yes: bool
+    request: DismissalRequest,
+    only: Sequence[str],
+    through: Sequence[str],
+    output: str | None,
+    context: str | None,
+    *,
+    yes: bool,
 ) -> int:
     """Print the manifest or the plan, or give up the dead letters; return the exit code."""
+    if only and through:
+        fail("set only one of --only and --through. To include the first dead letters, use a range: --only 0:0-41", 2)
+    request = replace(request, positions=_parse_positions(only, request.topic))
     asked = _parse_ends(through, request.topic)
+    is_part = bool(only or through)
     if output is not None:
         manifest = request.build_manifest(asked)
         if request.flags.dry_run:
@@ -83,11 +102,13 @@ def run_dismiss(
         return print_failure(f"nothing was changed, because there is no plan yet: {describe_after_phase(trial)}")
     _require_dead_letters(plan, asked, request.topic)
     if not plan.offsets:
-        typer.echo("those dead letters are no longer waiting" if asked else describe_none_waiting(plan, request.topic))
+        typer.echo(
+            "those dead letters are no longer waiting" if is_part else describe_none_waiting(plan, request.topic)
+        )
         return 0
     print_plan(trial)
     where = shlex.join(list_place_flags(request.namespace, context))
-    print_tail_commands(plan, request.topic, f"--cluster {request.flags.cluster} {where}", is_part=bool(asked))
+    print_tail_commands(plan, request.topic, f"--cluster {request.flags.cluster} {where}", is_part=is_part)
     if request.flags.dry_run:
         return 0
     if not yes and not _confirm(plan):
@@ -96,6 +117,22 @@ def run_dismiss(
     shown = {part.partition: part.end for part in plan.partitions if part.start < part.end}
     _create(request.build_manifest(shown), request.namespace, context)
     return follow_replay(request.flags.name, request.namespace, context)
+
+
+def _parse_positions(only: Sequence[str], topic: str) -> list[DeadLetterPosition]:
+    """The positions in ``--only``, with those that follow each other joined into ranges."""
+    try:
+        typed = [position for text in only for position in parse_position_list(text, topic)]
+    except ValueError as error:
+        fail(f"--only isn't valid, because {error}", 2)
+    positions = list_positions(collect_offsets(typed))
+    if len(positions) > MOST_POSITIONS:
+        fail(
+            f"--only has {len(positions):,} separate positions and ranges, and one command accepts at most "
+            f"{MOST_POSITIONS:,}: divide them among several commands",
+            2,
+        )
+    return positions
 
 
 def _parse_ends(through: Sequence[str], topic: str) -> dict[int, int]:

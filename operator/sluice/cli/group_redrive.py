@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Mapping
 from functools import partial
+from typing import Final
 
 import typer
 
@@ -30,11 +32,16 @@ from sluice.cli.usage_errors_and_suggestions import (
     list_place_flags,
 )
 from sluice.kube.client import Kube
+from sluice.plan.offset_ranges import OffsetRanges, RangesByPartition
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
+from sluice.plan.replay.planning.gaps import count_with_gaps, list_planned_offsets
 from sluice.plan.replay.planning.redrive import warn_of_other_targets
 from sluice.plan.replay.planning.redrive_start_offsets import list_unsent_warnings
 from sluice.plan.text import format_count
 from sluice.plan.warning_codes import list_texts
+
+_MOST_COMMANDS: Final = 8
+"""Above this number of commands, a plan with gaps is shown by one command for each partition."""
 
 
 @with_kubernetes
@@ -88,14 +95,25 @@ def print_tail_commands(plan: ReplayPlan, topic: str, place_flags: str, *, is_pa
     waiting = format_count(plan.offsets, "dead letter", "are")
     where = f"this range of {topic}" if is_part else topic
     typer.echo(f"up to {waiting} waiting in {where}. To inspect them first, run:", err=True)
-    for part in _list_tail_flags(plan):
+    # A range that reaches the topic's end needs no --to, so that one command can cover many partitions.
+    open_ends = {} if is_part else {part.partition: part.end for part in plan.partitions}
+    flags = _list_tail_flags(list_planned_offsets(plan), open_ends)
+    is_scattered = len(flags) > _MOST_COMMANDS and bool(plan.gaps)
+    if is_scattered:
+        spans = {part.partition: OffsetRanges.between(part.start, part.end) for part in plan.partitions}
+        flags = _list_tail_flags(spans, open_ends)
+    for part in flags:
         typer.echo(f"  kubectl sluice topic tail {topic} {part} {place_flags}", err=True)
+    if is_scattered:
+        others = format_count(count_with_gaps(plan) - plan.offsets, "record")
+        typer.echo(f"The output also includes up to {others} between them that the plan leaves out.", err=True)
 
 
-def _list_tail_flags(plan: ReplayPlan) -> list[str]:
-    """Flags of the ``topic tail`` commands that together show exactly the plan's records: one for each first offset."""
-    by_start: dict[int, str] = {}
-    for part in plan.partitions:
-        if part.end > part.start:
-            by_start[part.start] = f"{by_start.get(part.start, '')}-p {part.partition} "
-    return [f"{partitions}--from offset:{start}" for start, partitions in by_start.items()]
+def _list_tail_flags(offsets: RangesByPartition, open_ends: Mapping[int, int]) -> list[str]:
+    """Flags of the ``topic tail`` commands that together show exactly these offsets: one for each range."""
+    partitions_by_range: dict[str, list[str]] = {}
+    for number, ranges in offsets.items():
+        for start, end in ranges:
+            to_flag = "" if end == open_ends.get(number) else f" --to offset:{end}"
+            partitions_by_range.setdefault(f"--from offset:{start}{to_flag}", []).append(f"-p {number}")
+    return [" ".join([*partitions, bounds]) for bounds, partitions in partitions_by_range.items()]

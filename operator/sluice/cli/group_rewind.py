@@ -21,13 +21,15 @@ from sluice.cli.group_replay import (
 )
 from sluice.cli.kubernetes import current_namespace, with_kubernetes
 from sluice.cli.replay.create import ReplayFlags, run_create
+from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import list_plan_warnings
-from sluice.cli.replay.prompts import asks_about_skips, print_warnings
+from sluice.cli.replay.prompts import asks_about_skips, print_only_forward_note, print_warnings
 from sluice.cli.usage_errors_and_suggestions import (
     fail,
 )
 from sluice.kube.client import Kube
 from sluice.plan.group.start_positions import group_id
+from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
 from sluice.plan.stored_warnings import (
     find_warnings,
 )
@@ -61,11 +63,18 @@ def run_rewind(
     if why is not None:
         return print_refusal(why)
     note_missing_plan(trial)
+    adds_direction = needs_only_forward(trial)
+    if adds_direction:
+        trial = add_only_forward(trial)
+        request = replace(request, only_forward=True)
     if request.dry_run:
-        return print_trial(trial)
+        code = print_trial(trial)
+        if adds_direction:
+            print_only_forward_note()
+        return code
     if yes or not asks_about_skips(trial):  # that question includes the warnings
         _print_move_back(trial)
-        print_warnings(list_plan_warnings(trial))
+        print_warnings(map(add_flag_names, list_plan_warnings(trial)))
     code = create_and_follow(request, namespace, context, yes=yes)
     if code == 0 and _list_member_warnings(trial):
         typer.echo("you can start the group's consumers again", err=True)

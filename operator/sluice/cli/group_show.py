@@ -53,10 +53,6 @@ _MAY_NOT_ASK: Final = (
     "an annotation. Alternatively, the command queries Kafka directly if you have access to a User whose ACLs allow "
     "describing the group"
 )
-_ONLY_LISTED_TOPICS: Final = (
-    "The operator measures only the topics in spec.topics, and the repartition topics of Kafka Streams. To find the "
-    "group's offsets in other topics, add --user or --config."
-)
 _NO_CLUSTER: Final = (
     Reason.CLUSTER_NOT_FOUND,
     Reason.CLUSTER_NOT_READY,
@@ -153,9 +149,22 @@ async def _show_report(kube: Kube, group: ConsumerGroup, output: str | None, _na
     print(format_output(status.manifest(), output) if output else _format_group(replace(group, status=status)))
     if missing:
         typer.echo(f"couldn't get the lag for each partition: {missing}", err=True)
-    elif not output:
-        typer.echo(format_line("note: ", _ONLY_LISTED_TOPICS), err=True)
+    elif not output and (note := _explain_unmeasured_topics(group)):
+        typer.echo(format_line("note: ", note), err=True)
     return 1 if missing else 0
+
+
+def _explain_unmeasured_topics(group: ConsumerGroup) -> str | None:
+    """A note that the group may read topics that aren't measured; None if its members show that it doesn't."""
+    listed = set(group.spec.topics)
+    report = group.status.lag_report
+    measured = listed | {part.topic for part in report.partitions} if report else listed
+    membership = group.status.membership
+    assigned = {topic for member in membership.members for topic in member.partitions} if membership else set()
+    if assigned and assigned <= measured:
+        return None
+    repartition = ", and the repartition topics of Kafka Streams" if measured != listed else ""
+    return f"The lag covers only the topics in spec.topics{repartition}. For other topics, add --user or --config."
 
 
 async def _read_body(kube: Kube, key: Key) -> Body:
@@ -338,12 +347,15 @@ def _describe_lag(report: LagReport | None) -> str:
         text += f" (the {len(report.partitions)} furthest behind are listed)"
     oldest = max(report.partitions, key=lambda part: part.seconds or 0, default=None)
     if oldest is not None and oldest.seconds:
-        text += f"; the next record in {oldest.topic}-{oldest.partition} is {format_duration(oldest.seconds)} old"
+        # Only the operator, which answers a request, sees records arrive. A redriven record keeps its old timestamp.
+        basis = "its arrival time, if known" if report.request else "its timestamp"
+        age = f"{format_duration(oldest.seconds)} old (by {basis})"
+        text += f"; the next record in {oldest.topic}-{oldest.partition} is {age}"
     return text
 
 
 def dead_letter_lines(group: ConsumerGroup, *, measured: bool, waiting: int | None = None) -> Iterator[str]:
-    """The lines on a group's dead letters: number, age and reasons, or the Redrives that took them.
+    """The lines on a group's dead letters: number, age and reasons, and the ReplayJobs that sent or gave up others.
 
     ``measured``: the status has a fresh report of the lag. ``waiting``: their number, if Kafka was asked instead.
     """
@@ -353,27 +365,36 @@ def dead_letter_lines(group: ConsumerGroup, *, measured: bool, waiting: int | No
     status = group.status.dead_letters
     lag = group.status.lag_report
     report = status.report if status and measured else None
-    if report is not None and lag is not None and report.request == lag.request:
+    if report is not None and (lag is None or report.request != lag.request):
+        report = None
+    if report is not None:
         yield f"Dead letters:  {_describe_dead_letters(report, topic)}"
-        waiting = report.records
     else:
         count = "an unknown number" if waiting is None else f"{format_count(waiting, 'record', 'are')} waiting"
         oldest = f"; the oldest is from {status.oldest}" if status is not None and status.oldest else ""
         yield f"Dead letters:  {count} in {topic}{oldest}"
     if status is None:
         return
-    if waiting == 0:
-        yield from _label_lines("Redriven by:", status.redriven_by or ())
-    yield from _label_lines("Reasons:", status.reasons or ())
+    reasons = _list_counted_reasons(report) if report is not None else []
+    yield from _label_lines("Reasons:", reasons or status.reasons or ())
+    yield from _label_lines("Handled by:", status.redriven_by or ())
+
+
+def _list_counted_reasons(report: DeadLettersReport) -> list[str]:
+    """Each reason after its number of waiting dead letters; empty if these numbers are unknown."""
+    counts = [(count.records, count.reason) for count in report.reason_counts or ()]
+    if counts and (rest := report.records - sum(records for records, _ in counts)):
+        counts.append((rest, "(other reasons)"))
+    return [f"{records:,}  {reason}" for records, reason in counts]
 
 
 def _describe_dead_letters(report: DeadLettersReport, topic: str) -> str:
     text = f"{format_count(report.records, 'record', 'are')} waiting in {topic}"
     if report.records:
-        text += f", {report.last_hour:,} of them from the last hour"
+        text += f" ({report.last_hour:,} arrived there in the last hour)"
     if report.seconds:
         at_least = "at least " if report.may_be_older else ""
-        text += f"; the oldest is {at_least}{format_duration(report.seconds)} old"
+        text += f"; the oldest is {at_least}{format_duration(report.seconds)} old by its own timestamp"
     return text
 
 

@@ -13,8 +13,9 @@ from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Cluster, key_of
 from sluice.cli.inventory import request_inventory
 from sluice.cli.kubernetes import get_resource, with_kubernetes
-from sluice.cli.manifest_files import list_overlooked_files, read_manifests
+from sluice.cli.manifest_files import note_overlooked_files, read_manifests
 from sluice.cli.printing import format_documents
+from sluice.cli.strimzi_files import set_aside_unrelated_files
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.plan.importing.conversion import NAMED_BY, Conversion
@@ -45,15 +46,16 @@ def run_strimzi(
 ) -> int:
     """Convert Strimzi's KafkaTopics and KafkaUsers to manifests; return exit code 1 if anything is left out."""
     files = read_manifests(source, STRIMZI_KINDS)
+    unrelated = set_aside_unrelated_files(files, STRIMZI_KINDS)
     result = convert_strimzi(files.documents, cluster, namespace, strimzi_cluster, home)
     if not (result.manifests or result.left_out or result.skipped):
         nothing = (
             f"found nothing to convert: {'the input' if source == '-' else source} contains no KafkaTopic or KafkaUser"
         )
         causes = files.unread or [", only ".join([nothing, *result.ignored])]
-        return print_failure("\n".join([*causes, *files.notes]))
+        return print_failure("\n".join([*causes, *files.notes, *unrelated]))
     result.left_out[:0] = files.unread
-    result.ignored += files.notes
+    result.ignored += [*files.notes, *unrelated]
     return _write(result, folder)
 
 
@@ -67,14 +69,15 @@ def run_strimzi_with_cluster(
 ) -> int:
     """Convert a Strimzi cluster with its topics and users; return exit code 1 unless the result is complete."""
     files = read_manifests(source, REPOSITORY_KINDS, clues=FILE_CLUES)
-    files.notes += list_overlooked_files(source, REPOSITORY_KINDS)
+    note_overlooked_files(files, source, REPOSITORY_KINDS)
+    unrelated = set_aside_unrelated_files(files, REPOSITORY_KINDS)
     try:
         result = convert_repository(files.documents, cluster, namespace, strimzi_cluster, home)
     except UnconvertibleError as error:
-        return print_failure("\n".join([f"nothing was written: {error}", *files.unread, *files.notes]))
-    # Any file that wasn't read may define a listener or a user.
-    result.stops[:0] = [*files.unread, *(note for note in files.notes if note not in files.harmless)]
-    result.ignored += [note for note in files.notes if note in files.harmless]
+        return print_failure("\n".join([f"nothing was written: {error}", *files.unread, *files.notes, *unrelated]))
+    # Each of these files may define a listener or a user.
+    result.stops[:0] = [*files.unread, *files.notes]
+    result.ignored += unrelated
     result.rejections += _list_rejections(result.manifests)
     return _write(result, folder)
 

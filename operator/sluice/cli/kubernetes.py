@@ -228,8 +228,9 @@ def describe_cli_error(error: KubeError) -> str:
     if isinstance(error, AlreadyExistsError) and kind == "replayjobs":
         there = f" -n {resource[1]}" if (resource := _NAMESPACE.search(str(error))) else ""
         return add_flag_names(
-            f"ReplayJob {name} already exists: choose another name, or delete it first (kubectl delete "
-            f"replayjob.sluice.dev {name}{there}). To repeat a completed or cancelled replay, also set a new spec.runId"
+            f"ReplayJob {name} already exists: to see its state, run kubectl sluice replay watch {name}{there}. If it "
+            f"was refused or has failed, delete it (kubectl delete replayjob.sluice.dev {name}{there}), and try again. "
+            "Choose another name or spec.runId only for a new replay, which can copy the same records a second time"
         )
     if isinstance(error, NotFoundError) and kind == "namespaces":
         return f"namespace {name} doesn't exist: specify another one with -n"

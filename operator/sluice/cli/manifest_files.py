@@ -63,8 +63,13 @@ class ManifestFiles:
     """The kinds that each kustomization names, as it does for the targets of its patches and replacements."""
     malformed: set[str] = field(default_factory=set)
     """Those of the messages in ``unread`` that only an edit of the file ends."""
-    harmless: set[str] = field(default_factory=set)
-    """Those of the ``notes`` that are about a kustomization that only lists files."""
+    subjects: dict[str, Path] = field(default_factory=dict)
+    """For the messages about single entries of a folder that weren't used, the entry."""
+
+    def add_note(self, subject: Path, note: str) -> None:
+        """Add a note on an entry of a folder."""
+        self.notes.append(note)
+        self.subjects[note] = subject
 
 
 class _TemplateError(ValueError):
@@ -104,10 +109,10 @@ def _read_directory(
     """
     verb = "check" if to_check else "convert"
     for file in _list_files(directory, found, verb, with_hidden=to_check):
-        if file.stem.lower() == "kustomization":
+        if is_kustomization(file):
             _note_kustomization(found, file, verb)
             continue
-        with _note_errors(found, str(file)):
+        with _note_errors(found, str(file), file):
             data = file.read_bytes()
             if not _mentions_any(data, clues):
                 continue
@@ -115,9 +120,10 @@ def _read_directory(
             if suffix in _SUFFIXES:
                 _add_documents(found, file, data, kinds, to_check=to_check)
             else:
-                found.notes.append(
+                found.add_note(
+                    file,
                     f"{file} is skipped, because its name ends with {file.suffix}. If it is a template, {verb} its"
-                    " rendered output"
+                    " rendered output",
                 )
 
 
@@ -131,9 +137,7 @@ def _note_kustomization(found: ManifestFiles, file: Path, verb: str) -> None:
     with suppress(OSError, ValueError):  # its note says that it isn't used
         found.patched_kinds[file] = set(re.findall(r"\bkind\W+(\w+)", decode_text(file.read_bytes())))
     note = f"{file} isn't applied. To include its patches and namespace, {verb} the output of kubectl kustomize"
-    found.notes.append(note)
-    if _only_lists_files(file):
-        found.harmless.add(note)
+    found.add_note(file, note)
 
 
 def _add_documents(found: ManifestFiles, file: Path, data: bytes, kinds: Collection[str], *, to_check: bool) -> None:
@@ -146,20 +150,22 @@ def _add_documents(found: ManifestFiles, file: Path, data: bytes, kinds: Collect
 
 
 @contextmanager
-def _note_errors(found: ManifestFiles, name: str) -> Iterator[None]:
-    """Turn an error in reading or parsing a file into a message in ``found``."""
+def _note_errors(found: ManifestFiles, name: str, subject: Path | None = None) -> Iterator[None]:
+    """Turn an error in reading or parsing a file into a message in ``found``. ``subject``: a folder's file."""
     try:
         yield
     except (OSError, ValueError) as error:
         cause = error.strerror if isinstance(error, OSError) else error
         message = f"{name} can't be read: {cause}"
         found.unread.append(message)
+        if subject is not None:
+            found.subjects[message] = subject
         if isinstance(error, ValueError) and not isinstance(error, _TemplateError):
             found.malformed.add(message)
 
 
-def list_overlooked_files(source: str, kinds: Collection[str]) -> Iterator[str]:
-    """Notes on the hidden files and the templates that define one of these kinds, and that `read_manifests` skips."""
+def note_overlooked_files(found: ManifestFiles, source: str, kinds: Collection[str]) -> None:
+    """Add notes on the hidden files and templates that define one of these kinds, which `read_manifests` skips."""
     if source == "-":
         return
     definition = re.compile(rf"\bkind\W+({'|'.join(kinds)})\b".encode())
@@ -169,9 +175,9 @@ def list_overlooked_files(source: str, kinds: Collection[str]) -> Iterator[str]:
             continue
         try:
             if definition.search(file.read_bytes().replace(b"\0", b"")):
-                yield f"{file} is skipped, because {cause}"
+                found.add_note(file, f"{file} is skipped, because {cause}")
         except OSError as error:
-            yield f"{file} can't be read: {error.strerror}"
+            found.add_note(file, f"{file} can't be read: {error.strerror}")
 
 
 def _walk_outside_git(source: str) -> Iterator[Path]:
@@ -198,7 +204,17 @@ def _has_manifest_suffix(file: Path) -> bool:
     return any(suffix.lower() in _SUFFIXES for suffix in file.suffixes)
 
 
-def _only_lists_files(kustomization: Path) -> bool:
+def may_define_objects(file: Path) -> bool:
+    """Whether a file has the name of a manifest, a template or a kustomization."""
+    return _has_manifest_suffix(file) or file.suffix.lower() in _TEMPLATE_SUFFIXES or is_kustomization(file)
+
+
+def is_kustomization(file: Path) -> bool:
+    """Whether a file has the name of a kustomization."""
+    return file.stem.lower() == "kustomization"
+
+
+def only_lists_files(kustomization: Path) -> bool:
     """Whether a kustomization lists all manifests beside it, nothing outside its folder, and changes nothing."""
     folder = kustomization.parent.resolve()
     with suppress(OSError, ValueError, yaml.YAMLError, AttributeError, TypeError):  # its note says that it isn't used
@@ -232,8 +248,8 @@ def _list_files(folder: Path, found: ManifestFiles, verb: str, *, with_hidden: b
         for name in folders:
             path = Path(parent, name)
             if path.is_symlink():
-                found.notes.append(
-                    f"{path} is skipped, because it is a link to a directory. {verb.title()} it separately"
+                found.add_note(
+                    path, f"{path} is skipped, because it is a link to a directory. {verb.title()} it separately"
                 )
         for name in names:
             path = Path(parent, name)

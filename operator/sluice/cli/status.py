@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -15,12 +15,13 @@ from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.browse.listings_groups import read_group_rows
 from sluice.browse.listings_sources import ListingSources, index_by_kafka_name
-from sluice.browse.session import BrowseError, KafkaSession, NoUserError
-from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, open_session
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, NamedUser, find_named_user, open_session
 from sluice.cli.browse.listing_output import format_groups
 from sluice.cli.browse.listing_session import Printout, print_or_watch
 from sluice.cli.kubernetes import current_namespace, open_kubernetes, require_namespace
 from sluice.cli.printing import format_fields, format_output, format_table, join_sections
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
@@ -29,10 +30,10 @@ from sluice.manifests.metadata import decode_secret
 from sluice.plan.browse.cluster_view import ClusterSummary, NodeSummary, describe_listener, summarise_cluster
 from sluice.plan.browse.group_views import GroupListing
 from sluice.plan.browse.object_views import summarise_object
-from sluice.plan.doctor.object_advice import is_finished, is_standing_by
+from sluice.plan.doctor.object_advice import is_dry_run, is_finished, is_standing_by
 from sluice.plan.doctor.open_listeners import read_open_listeners
 from sluice.plan.doctor.rebalance_advice import diagnose_imbalance
-from sluice.plan.text import format_count, name_items
+from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_duration
 from sluice.plan.user.open_listener_use import describe_listener_use
 
@@ -44,31 +45,44 @@ _DISK_STATES: Final = {Room.ENOUGH: "enough free space", Room.FILLING: "filling 
 
 
 def run_status(
-    namespace: str | None, everywhere: bool, context: str | None, output: str | None = None, *, watch: bool = False
+    namespace: str | None,
+    everywhere: bool,
+    context: str | None,
+    output: str | None = None,
+    *,
+    watch: bool = False,
+    user: str | None = None,
+    cluster: str | None = None,
 ) -> int:
-    """Print Sluice's objects in one or all namespaces; exit code 0 if all are ready, ignoring finished jobs."""
+    """Print Sluice's objects in one or all namespaces; exit code 0 if all active objects are ready."""
     scope = None if everywhere else namespace or current_namespace(context)
 
     async def show() -> int:
         async with open_kubernetes(context) as kube:
+            named = None
+            if user is not None:
+                named = await find_named_user(kube, namespace or current_namespace(context), user, cluster)
             return await print_or_watch(
-                lambda: _read_status(kube, scope, output), output, watch=watch, seconds=_WATCH_SECONDS
+                lambda: _read_status(kube, scope, output, named), output, watch=watch, seconds=_WATCH_SECONDS
             )
 
-    return asyncio.run(show())
+    try:
+        return asyncio.run(show())
+    except BrowseError as error:
+        fail(str(error))
 
 
-async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Printout:
+async def _read_status(kube: Kube, scope: str | None, output: str | None, named: NamedUser | None) -> Printout:
     """Render the status of the namespace ``scope``, or of all namespaces if it is None.
 
-    The exit code is 1 if an unfinished object is neither ready nor standing by, or if the user may not list a kind.
+    The exit code is 1 if an active object is neither ready nor standing by, or if the user may not list a kind.
     """
     where = "in any namespace" if scope is None else f"in namespace {scope}"
     bodies, hidden = await _list_objects(kube, scope)
     notes = []
     if hidden:
         notes.append(f"You don't have permission to list {', '.join(hidden)} {where}, so these objects aren't shown.")
-    running = [body for body in bodies if not is_finished(body)]
+    running = _list_active(bodies)
     is_well = all(ready_condition(body).get("status") == "True" or is_standing_by(body) for body in running)
     code = 0 if is_well and not hidden else 1
     if output is not None:
@@ -80,21 +94,30 @@ async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Pri
             text += " that you have permission to list"
         return Printout(text, notes, code)
     notes += _note_running_replays(running)
-    text, lag_notes = await _format_sections(kube, bodies, with_namespace=scope is None)
+    text, lag_notes = await _format_sections(kube, bodies, named, with_namespace=scope is None)
     return Printout(text, [*notes, *lag_notes], code)
 
 
-async def _format_sections(kube: Kube, bodies: Sequence[Body], *, with_namespace: bool) -> tuple[str, list[str]]:
+async def _format_sections(
+    kube: Kube, bodies: Sequence[Body], named: NamedUser | None, *, with_namespace: bool
+) -> tuple[str, list[str]]:
     """The sections on clusters, objects, groups and finished jobs, and the notes from reading the groups' lag."""
-    listings = await _read_lags(kube, [body for body in bodies if body["kind"] == "ConsumerGroup"])
+    listings = await _read_lags(kube, [body for body in bodies if body["kind"] == "ConsumerGroup"], named)
     sections = await _format_clusters(kube, bodies)
-    running = [body for body in bodies if not is_finished(body)]
+    running = _list_active(bodies)
     sections.append(format_objects(running, with_namespace=with_namespace))
     sections.append(format_groups(row for listing in listings for row in listing.groups))
-    if finished := [body for body in bodies if is_finished(body)]:
+    if finished := [body for body in bodies if is_finished(body) and not is_dry_run(body)]:
         sections.append(f"Finished jobs:\n{format_objects(finished, with_namespace=with_namespace)}")
+    if dry_runs := list(filter(is_dry_run, bodies)):
+        sections.append(f"Dry runs:\n{format_objects(dry_runs, with_namespace=with_namespace)}")
     notes = dict.fromkeys(note for listing in listings for note in listing.notes)
     return join_sections(*sections), list(notes)
+
+
+def _list_active(bodies: Sequence[Body]) -> list[Body]:
+    """The objects whose readiness matters: all but finished jobs and dry runs."""
+    return [body for body in bodies if not is_finished(body) and not is_dry_run(body)]
 
 
 def _note_running_replays(bodies: Sequence[Body]) -> list[str]:
@@ -179,8 +202,7 @@ def _describe_cluster(cluster: ClusterSummary, *, with_troubles: bool) -> Iterat
         yield "Standby", cluster.standby.describe()
     nodes = [_describe_node(node, is_active=node.name == cluster.active_controller) for node in cluster.nodes]
     yield from _label_lines("Nodes", nodes)
-    disks = [f"{node.name}: {_describe_disk(node.disk)}" for node in cluster.nodes if node.disk]
-    yield from _label_lines("Disks", disks)
+    yield from _label_lines("Disks", _describe_disks({node.name: node.disk for node in cluster.nodes if node.disk}))
     yield from _label_lines("Addresses", [describe_listener(listener) for listener in cluster.listeners])
     yield from _label_lines("Expiry", _describe_expiries(cluster))
     if with_troubles:
@@ -221,16 +243,26 @@ def _describe_node(node: NodeSummary, *, is_active: bool) -> str:
     return f"{node.name}: {', '.join(facts)}"
 
 
+def _describe_disks(disks: Mapping[str, BrokerStorage]) -> list[str]:
+    """A line for each node's disk. Shared file systems with enough space, whose sizes mean little, get one line."""
+    calm = [name for name, disk in disks.items() if disk.shared and disk.room is Room.ENOUGH]
+    lines = [f"{name}: {_describe_disk(disk)}" for name, disk in disks.items() if name not in calm]
+    if calm:
+        where = "on a file system shared with other data, such as the Kubernetes node's"
+        lines.append(f"{join_some(calm)}: {_DISK_STATES[Room.ENOUGH]} {where}")
+    return lines
+
+
 def _describe_disk(disk: BrokerStorage) -> str:
     shared = " shared with other data, such as the Kubernetes node's" if disk.shared else ""
     return f"{disk.size}{shared}, {_DISK_STATES[disk.room]} ({disk.used} used when this was first reported)"
 
 
-async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
+async def _read_lags(kube: Kube, groups: Sequence[Body], named: NamedUser | None) -> list[GroupListing]:
     """Read the lag of these ConsumerGroups, and return one listing for each namespace and cluster.
 
-    Kafka is queried with a User of the namespace. If that fails, the listing is built from the objects alone, with a
-    note that explains why the lag is unknown.
+    Kafka is queried with the ``named`` credentials on their cluster, and otherwise with a User of the namespace. If
+    that fails, the listing is built from the objects alone, with a note that explains why the lag is unknown.
     """
     groups_by_place: dict[tuple[str, Key], list[Body]] = {}
     for body in groups:
@@ -244,11 +276,12 @@ async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
 
     async def try_kafka(namespace: str, cluster: Key) -> GroupListing:
         need = KafkaNeed(KafkaAction.DESCRIBE)
+        user = named.name if named is not None and named.cluster == cluster else None
         try:
             async with (
                 asyncio.timeout(LAG_SECONDS),
                 session_limit,
-                open_session(kube, namespace, cluster, need, None) as session,
+                open_session(kube, namespace, cluster, need, user) as session,
             ):
                 return await read(session, namespace, cluster)
         except TimeoutError:
@@ -256,8 +289,6 @@ async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
                 f"{cluster} didn't answer within {format_duration(LAG_SECONDS)}. Try kubectl sluice group list, which "
                 "waits longer"
             )
-        except NoUserError as error:
-            cause = error.cause  # this command has no --user
         except (BrowseError, KafkaError, KubeError) as error:
             cause = str(error)
         note = (

@@ -124,11 +124,13 @@ async def _wait_for_restore(kube: Kube, window: DeletedTopic, end: float) -> int
                 f"Topic {deleted.namespace}/{deleted.name} was deleted again. If you deploy it from Git, add its "
                 "manifest to the repository again"
             )
-        restored = parse(body, to_act=False).status.restored
+        status = parse(body, to_act=False).status
+        restored = status.restored
         is_topic_current = ready_condition(topic).get("reason") not in _STALE_REASONS
         if restored is not None and restored.complete and is_topic_current:
             typer.echo(ready_condition(body).get("message", ""))
-            return _report_problems(restored.missed, f"{deleted.namespace}/{deleted.name}", topic)
+            exit_code = _report_problems(restored.missed, f"{deleted.namespace}/{deleted.name}", topic)
+            return exit_code if status.settings_reset_at is None else 1  # the message says that records may be lost
         if time.monotonic() >= end:
             fail(
                 f"topic {window.spec.topic_name} isn't restored yet: {_explain_delay(body, topic)}. Sluice keeps "

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from sluice.api.archive import VERIFY_ANNOTATION
-from sluice.api.base import PAUSED_ANNOTATION, ConditionType
+from sluice.api.base import ANNOTATE_COMMAND, PAUSED_ANNOTATION, ConditionType
 from sluice.api.objects import Topic, find_condition
 from sluice.api.topic_verification import VerificationResult, WriterKind
 from sluice.cli.erasure import find_topic
@@ -28,7 +28,8 @@ _KINDS: Final = {
 
 async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float, namespace: str) -> int:
     """Request a full scan of a topic, or follow the one that is already requested, and print its result."""
-    body = await find_topic(kube, namespace, name, "set the annotation sluice.dev/verify on one of them")
+    if_ambiguous = f"set the annotation sluice.dev/verify on one of them with {ANNOTATE_COMMAND}"
+    body = await find_topic(kube, namespace, name, if_ambiguous)
     name = body["metadata"]["name"]
     topic: Topic = await get_resource(kube, "Topic", namespace, name)
     if topic.paused:

@@ -50,6 +50,14 @@ _REMEDIES: Final = {
         "--brokers",
     ): "Specify the cluster with --cluster, or a client configuration file with --config.",
 }
+_FILTERS: Final = ("--text", "--header", "--key", "--key-prefix", "--key-regex", "--where")
+_FILTER_REMEDIES: Final = {
+    "redrive": "To send only the dead letters that match a filter, use kubectl sluice replay create NAME "
+    "--dead-letters-of GROUP {flag} VALUE.",
+    "dismiss": "Find the dead letters with kubectl sluice topic search TOPIC {flag} VALUE, and pass their positions to "
+    "kubectl sluice group dismiss GROUP --only POSITIONS.",
+}
+"""By command: how to choose dead letters with a filter, which that command doesn't accept."""
 _OTHER_NAMES: Final = {
     **dict.fromkeys(("--since", "--since-time", "--start", "--after"), "--from"),
     **dict.fromkeys(("--until", "--end", "--before"), "--to"),
@@ -291,6 +299,9 @@ class KubectlCommand(PlainCommand):
             if flag in flags:
                 error.message = f"{error.message.rstrip('.')}. {remedy}"
                 break
+        if flag in _FILTERS and self.name in _FILTER_REMEDIES:
+            error.message = f"{error.message.rstrip('.')}. {_FILTER_REMEDIES[self.name].format(flag=flag)}"
+            error.possibilities = []  # type: ignore[attr-defined]  # --context only looks like --text
         own_flag = _OTHER_NAMES.get(flag or "")
         if own_flag and any(own_flag in param.opts for param in self.params):
             error.possibilities = [own_flag]  # type: ignore[attr-defined]  # in place of flags that only look alike

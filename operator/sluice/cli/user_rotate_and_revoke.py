@@ -9,19 +9,20 @@ from typing import Final
 
 import typer
 
-from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
+from sluice.api.base import PAUSED_ANNOTATION, ConditionType
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION
-from sluice.api.objects import Cluster, User, cluster_key, find_condition, parse
+from sluice.api.objects import Cluster, User, find_condition
 from sluice.api.restarts import RestartState
-from sluice.api.user import AuthenticationType
+from sluice.api.user import AuthenticationType, UserOrigin
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.revoke_deleted_user import end_grace, read_user_cluster
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError
 from sluice.plan.read_only import is_read_only
+from sluice.plan.renames import TRACKING_ANNOTATION
 from sluice.plan.text import join_some, name_items
 from sluice.plan.times import format_duration, format_time
-from sluice.plan.user.acl_and_quota_changes import has_no_credentials
+from sluice.plan.user.acl_and_quota_changes import has_external_credentials, has_no_credentials
 from sluice.plan.user.external_rotation import explain_rotation_wait
 from sluice.plan.user.old_login_removal import describe_use, recent_clients
 from sluice.plan.user.open_listeners import describe_missing_credentials, list_naming_listeners
@@ -40,7 +41,9 @@ async def run_new_keys(kube: Kube, name: str, reason: str, seconds: int, revoke:
 
 async def request_new_keys(kube: Kube, user: User, reason: str, seconds: float, *, revoke: bool) -> int:
     """Annotate a User to rotate or revoke its credentials, and wait for its status; return the exit code."""
-    cluster = await _cluster(kube, user)
+    if revoke and user.deleting and TRACKING_ANNOTATION in user.annotations and _loses_access_by_deletion(user):
+        return await end_grace(kube, user, reason, seconds)
+    cluster = await read_user_cluster(kube, user)
     needless = None if revoke else explain_needless_rotation(user)
     why = needless or explain_refused_request(user, cluster, revoke=revoke)
     if why is not None:
@@ -89,14 +92,10 @@ def _describe_revocation_without_login(user: User, request: str) -> str | None:
     return f"{user.name}: all running brokers now reject this User's previous credentials. {next_step}"
 
 
-async def _cluster(kube: Kube, user: User) -> Cluster | None:
-    """The User's cluster; None if it is missing, or in a namespace that this person may not read."""
-    key = cluster_key(user.spec.cluster_ref, user.namespace)
-    try:
-        body = await kube.get(API_VERSION, key.kind, key.namespace, key.name)
-    except ForbiddenError:
-        return None
-    return None if body is None else parse(body, to_act=False)
+def _loses_access_by_deletion(user: User) -> bool:
+    """Whether the User's principal is deleted with it. That isn't so if the principal is somebody else's."""
+    is_borrowed = has_external_credentials(user.spec) and user.status.origin is UserOrigin.ADOPTED
+    return user.status.user_name is not None and not is_borrowed
 
 
 def explain_refused_request(user: User, cluster: Cluster | None, *, revoke: bool) -> str | None:

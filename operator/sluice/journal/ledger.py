@@ -29,23 +29,27 @@ import asyncio
 import json
 from collections.abc import AsyncGenerator, Callable, Collection, Mapping, Sequence
 from contextlib import aclosing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any, Final
 
 from sluice.api.reasons import Reason
 from sluice.api.record_text import record_texts
 from sluice.api.replay import ReplayProgress
-from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_plan import Place, ReplayPlan
 from sluice.api.replay_progress import ProblemRecords
 from sluice.api.replay_validation import InvalidRecord
 from sluice.journal.internal_topic import InternalTopic, InternalTopicState, compact_json
 from sluice.journal.ledger_copy import LedgerCopy
+from sluice.journal.ledger_rollback import add_end_times, hide_destinations, undo_rollback_changes
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.offset_ranges import NO_OFFSETS, RangesByPartition, format_by_partition, parse_by_partition
 from sluice.plan.record_redaction import redact_record_texts
-from sluice.plan.replay.planning.earlier_replays import ReplayHashes
+from sluice.plan.replay.handled_dead_letters import RedrivePosition, collect_handled, list_unrecorded
+from sluice.plan.replay.planning.earlier_replays import CarriedStart, ReplayHashes, list_origins
+from sluice.plan.replay.planning.gaps import count_with_gaps, list_planned_offsets, read_gaps, with_gaps
 from sluice.plan.replay.position.expression_problems import count_unevaluated
 from sluice.plan.replay.position.offset_metadata import NOTHING, NUMBERS, Counts
 from sluice.schema.schema import NO_SCHEMAS, Schemas
@@ -57,7 +61,7 @@ _POLICY: Final = "cleanup.policy"
 CONFIG: Final = ((_POLICY, "compact"), ("retention.ms", "-1"))
 _LONG: Final = 64 * 1024
 """Entries of at least this many characters are parsed in a thread."""
-_BESIDE_PLAN: Final = ("expressionRules", "warningCodes")
+_BESIDE_PLAN: Final = ("expressionRules", "warningCodes", "gaps")
 """Fields of the plan that are stored at the top level of an entry, where earlier releases ignore them."""
 _SCHEMA_FIELDS: Final = dict.fromkeys(
     ("schemaHash", "sourceSchemaHash", "targetSchemaHash", "targetPartitions", "residency")
@@ -137,6 +141,16 @@ class LedgerEntry:
     """Whether the plan starts at the first waiting dead letter; None in entries of releases up to 0.4.0."""
     group_topics: tuple[str, ...] = ()
     """The topics of a dismissal's ConsumerGroup at planning. They take the place of a Redrive's origins."""
+    handled: RangesByPartition = field(default_factory=dict, hash=False)
+    """The dead letters that a Redrive with filters or times has handled until it ended or stopped, or that a dismissal
+    has chosen. In a missing partition they are unknown."""
+    carried: CarriedStart | None = field(default=None, hash=False)
+    """The first waiting dead letters after the last restore, for a Redrive or a dismissal that is ``restored``."""
+
+    @property
+    def origins(self) -> frozenset[str]:
+        """The topics whose dead letters a Redrive or a dismissal is about."""
+        return list_origins(self.plan, self.group_topics)
 
     @property
     def record_key(self) -> str:
@@ -159,16 +173,34 @@ class LedgerEntry:
         counts = Counts(**{name: getattr(measured, name) for name in NUMBERS})
         return replace(self, stopped_at=tuple(measured.positions), counts=counts)
 
+    def with_handled(self, positions: Mapping[Place, RedrivePosition]) -> LedgerEntry:
+        """A copy of the entry with the dead letters that a Redrive has handled up to its final ``positions``."""
+        return replace(self, handled=collect_handled(self.plan, positions))
+
+    def with_chosen_dismissal(self, plan: ReplayPlan, markers: RangesByPartition) -> LedgerEntry:
+        """A copy of the entry for a dismissal that gives up only the offsets of its plan, and nothing before them.
+
+        The transaction ``markers`` that follow those offsets stop waiting too, but aren't counted as dead letters.
+        Release 0.5.0 doesn't know gaps, and would give up everything between a partition's start and end. So the gaps
+        count as filtered, for which that release gives up nothing.
+        """
+        unchosen = count_with_gaps(plan) - plan.offsets
+        planned = list_planned_offsets(plan)
+        handled = {number: offsets | markers.get(number, NO_OFFSETS) for number, offsets in planned.items()}
+        return replace(self, plan=plan, from_waiting=False, counts=Counts(filtered=unchosen), handled=handled)
+
     def apply_counts(self, measured: ReplayProgress) -> ReplayProgress:
         """A copy of ``measured`` with this entry's record counts and invalid records."""
         counted: dict[str, Any] = {name: getattr(self.counts, name) for name in NUMBERS}
         counted |= {"unevaluated": count_unevaluated(self.problems), "expression_problems": list(self.problems) or None}
+        counted["unrecorded_partitions"] = list_unrecorded(self.plan, self.counts.filtered, self.handled) or None
         return measured.model_copy(update={**counted, "invalid_records": list(self.invalid_records)})
 
     def to_json(self) -> str:
         """Serialize the entry as the value of its record in the ledger topic. Unset fields are left out."""
         fields: dict[str, Any] = {"state": self.state.value, "uid": self.uid}
         fields |= _serialize_plan_fields(self.plan)
+        self._prepare_for_rollback(fields)
         fields |= {"maxBatchBytes": self.max_batch_bytes, "at": self.at}
         for name in NUMBERS:
             count = getattr(self.counts, name)
@@ -185,6 +217,14 @@ class LedgerEntry:
         fields |= {name: value for name, value in self._list_optional_fields().items() if value is not None}
         return compact_json(fields)
 
+    def _prepare_for_rollback(self, fields: dict[str, Any]) -> None:
+        is_planned = self.state is LedgerState.PLANNED
+        is_dismissal = self.plan.destinations == []
+        if is_dismissal or not is_planned:  # if release 0.5.0 starts a Redrive, it reads the gaps too
+            add_end_times(fields, self.plan)
+        if is_planned and is_dismissal and self.from_waiting is False:  # its ReplayJob has positions
+            hide_destinations(fields)
+
     def _list_optional_fields(self) -> dict[str, Any]:
         """The stored names of the optional fields, each with None if it is to be left out."""
         return {
@@ -200,6 +240,8 @@ class LedgerEntry:
             "stoppedAt": list(self.stopped_at) if self.stopped_at else None,
             "fromWaiting": self.from_waiting,
             "groupTopics": list(self.group_topics) if self.group_topics else None,
+            "handled": format_by_partition(self.handled) or None,
+            "carried": self.carried.as_json() if self.carried else None,
         }
 
     @classmethod
@@ -213,11 +255,13 @@ class LedgerEntry:
             ):
                 mapping |= version_lists
             beside_plan = {name: value.get(name) for name in _BESIDE_PLAN}
+            undo_rollback_changes(value)
+            plan = parse_stored_plan(value["plan"], {**value.get("planMore", {}), **beside_plan})
             return cls(
                 key=key,
                 state=LedgerState(value["state"]),
                 uid=value["uid"],
-                plan=parse_stored_plan(value["plan"], {**value.get("planMore", {}), **beside_plan}),
+                plan=with_gaps(plan, read_gaps(plan)) if plan.gaps else plan,
                 max_batch_bytes=value["maxBatchBytes"],
                 at=value["at"],
                 counts=Counts(value["records"], value["bytes"], **{name: value.get(name, 0) for name in NUMBERS[2:]}),
@@ -236,6 +280,8 @@ class LedgerEntry:
                 stopped_at=tuple(value.get("stoppedAt", ())),
                 from_waiting=value.get("fromWaiting"),
                 group_topics=tuple(value.get("groupTopics", ())),
+                handled=parse_by_partition(value.get("handled")),
+                carried=CarriedStart.read(value["carried"]) if "carried" in value else None,
             )
         except KeyError as error:
             raise ValueError(f"ledger entry {key} is missing the field {error}") from error
@@ -483,6 +529,9 @@ def _serialize_plan_fields(plan: ReplayPlan) -> dict[str, Any]:
     only the first release's fields, and newer ones are moved to ``planMore``, to ``versionLists`` or to the top level.
     """
     known, more = serialize_plan(plan)
+    if plan.gaps and plan.destinations:
+        # An earlier release that continues this Redrive reads the gaps too, and measures its progress by this number.
+        known["offsets"] = count_with_gaps(plan)
     version_lists = []
     for row in _list_versions(more):
         moved = {name: row.pop(name) for name in _VERSION_LISTS if name in row}

@@ -27,6 +27,7 @@ from sluice.plan.replay.position.offset_metadata import (
     Counts,
     PartitionOwner,
     bookmarks_of,
+    handled_of,
     is_replay_commit,
     note_of,
     pause_of,
@@ -68,13 +69,21 @@ def _parse_position(at: OffsetAndMetadata) -> CommittedPosition:
     owner = position_owner(at.metadata)
     transaction = transaction_of(at.metadata)
     return CommittedPosition(
-        at.offset, counts, pause, owner, transaction, at.leader_epoch, bookmarks_of(at.metadata), note_of(at.metadata)
+        at.offset,
+        counts,
+        pause,
+        owner,
+        transaction,
+        at.leader_epoch,
+        bookmarks_of(at.metadata),
+        note_of(at.metadata),
+        handled_of(at.metadata),
     )
 
 
 def _to_offset(at: CommittedPosition) -> OffsetAndMetadata:
     metadata = at.counts.to_offset_metadata(
-        owner=at.owner, transaction=at.transaction, bookmarks=at.bookmarks, note=at.note.to_text()
+        owner=at.owner, transaction=at.transaction, bookmarks=at.bookmarks, note=at.note.to_text(), handled=at.handled
     )
     return OffsetAndMetadata(at.offset, metadata, at.leader_epoch)
 

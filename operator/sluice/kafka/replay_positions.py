@@ -12,11 +12,13 @@ from sluice.kafka.record_errors import DoubtError, FencedError, PositionLostErro
 from sluice.kafka.records.leader_epochs import UNKNOWN
 from sluice.kafka.wire.transaction import ProducerIdentity, Transactions
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import (
     Counts,
     PartitionOwner,
     bookmarks_of,
     event_time_of,
+    handled_of,
     is_replay_commit,
     note_of,
     pause_of,
@@ -47,6 +49,7 @@ class Position:
         committed_in: producer id and epoch of the transaction that committed the offset.
         leader_epoch: of the last source record before the offset.
         bookmarks: offsets of the target, as in `plan.replay.position.source_target_offset_mapping`.
+        handled: the offsets that a Redrive has handled, if they are known.
     """
 
     offset: int
@@ -59,13 +62,14 @@ class Position:
     leader_epoch: int = UNKNOWN
     bookmarks: tuple[int, ...] = ()
     note: RestoreNote = NO_NOTE
+    handled: HandledOffsets | None = None
 
     @property
     def metadata(self) -> str:
         """Metadata that is committed with the offset."""
         by = "" if self.committed_in is None else str(self.committed_in)
         return self.counts.to_offset_metadata(
-            self.producers, self.pause, self.event, self.owner, by, self.bookmarks, self.note.to_text()
+            self.producers, self.pause, self.event, self.owner, by, self.bookmarks, self.note.to_text(), self.handled
         )
 
     def require(self, owner: PartitionOwner | None, place: TopicPartition) -> None:
@@ -90,7 +94,17 @@ class Position:
         by = ProducerIdentity.read(transaction_of(metadata))
         pause, event = pause_of(metadata), event_time_of(metadata)
         return cls(
-            offset, counts, producers, pause, event, owner, by, leader_epoch, bookmarks_of(metadata), note_of(metadata)
+            offset,
+            counts,
+            producers,
+            pause,
+            event,
+            owner,
+            by,
+            leader_epoch,
+            bookmarks_of(metadata),
+            note_of(metadata),
+            handled_of(metadata),
         )
 
 

@@ -10,6 +10,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.plan.importing.inventory import Inventory
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.offset_at_time import is_dated
 from sluice.plan.settings.temporary_topic_overrides import OwnSettings
 from sluice.plan.topic.record_lifetime import LIFETIME_KEYS, DeletionDelays
 from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts
@@ -55,8 +56,21 @@ async def _oldest(admin: KafkaAdmin, topics: Mapping[str, TopicDescription]) -> 
     """Timestamp of the first record that each topic has; topics without any are left out, as are silent partitions."""
     places = [TopicPartition(name, part.id) for name, topic in topics.items() for part in topic.partitions]
     answers = await admin.each_offset(dict.fromkeys(places, _FIRST), topics=topics)
+    times = {place: answer.timestamp_ms for place, answer in answers.found.items()}
+
+    # Where records were deleted, the lookup may find a transaction marker or nothing, so the first batch is read.
+    doubtful = [place for place, answer in answers.found.items() if answer.offset != 0]
+    earliest = (await admin.each_earliest_offset(doubtful, topics)).found
+    starts = {place: answers.found[place].offset or first for place, first in earliest.items()}
+    batches = await admin.each_batch_time({place: start for place, start in starts.items() if start}, topics)
+    for place, batch in batches.found.items():
+        if batch.control:  # only markers are left
+            times[place] = None
+        elif is_dated(batch.timestamp_ms) and (times[place] is None or batch.first > starts[place]):
+            times[place] = batch.timestamp_ms
+
     oldest: dict[str, int] = {}
-    for place, answer in answers.found.items():
-        if answer.timestamp_ms is not None:
-            oldest[place.topic] = min(answer.timestamp_ms, oldest.get(place.topic, answer.timestamp_ms))
+    for place, time in times.items():
+        if time is not None:
+            oldest[place.topic] = min(time, oldest.get(place.topic, time))
     return oldest

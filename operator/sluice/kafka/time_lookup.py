@@ -66,7 +66,11 @@ async def look_up_times(
         last_batches = await _check_last_batches(list_offsets, read_at, without_newest)
         missed += [place for place, is_late in last_batches.found.items() if is_late]
         errors |= last_batches.errors
-    firsts = await list_offsets(dict.fromkeys(missed, EARLIEST))
+    # The late record may have arrived after the first request. Only a lookup that still finds nothing has missed it.
+    again = await list_offsets({place: max(0, times_ms[place]) for place in missed})
+    lookups |= {place: TimeLookup(at.offset, at.timestamp_ms) for place, at in again.found.items()}
+    errors |= again.errors
+    firsts = await list_offsets({place: EARLIEST for place, at in again.found.items() if at.offset is None})
     lookups |= {place: TimeLookup(at.offset) for place, at in firsts.found.items()}
     errors |= firsts.errors
     return ResultsByKey({place: lookup for place, lookup in lookups.items() if place not in errors}, errors)

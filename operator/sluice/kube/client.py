@@ -287,6 +287,7 @@ class Kube:
         name: str,
         *,
         uid: str | None = None,
+        resource_version: str | None = None,
         grace: int | None = None,
     ) -> bool:
         """Delete the object (and, in the background, what it owns); False if it wasn't there.
@@ -294,12 +295,13 @@ class Kube:
         ``grace``: a pod's grace period in seconds; None for the pod's own.
 
         Raises:
-            ConflictError: the object's UID isn't ``uid``.
+            ConflictError: the object's UID isn't ``uid``, or it has changed since ``resource_version``.
         """
         self._fence()
         options: Body = {"propagationPolicy": "Background"}
-        if uid is not None:
-            options["preconditions"] = {"uid": uid}
+        expected = {"uid": uid, "resourceVersion": resource_version}
+        if preconditions := {name: value for name, value in expected.items() if value is not None}:
+            options["preconditions"] = preconditions
         if grace is not None:
             options["gracePeriodSeconds"] = grace
         try:

@@ -62,6 +62,13 @@ class Metrics:
             "reason.",
             ["kind", "namespace", "name", "reason"],
         )
+        self.object_info = bulk_gauge(
+            "sluice_object_info",
+            "1 for each object, to join other metrics with. The labels identify the object's cluster, whose "
+            "`cluster_namespace` is empty if it is the object's own namespace. `group` is the group id of a "
+            "ConsumerGroup, and `dry_run` is `true` for a ReplayJob that is a dry run.",
+            ["kind", "namespace", "name", "cluster", "cluster_namespace", "group", "dry_run"],
+        )
         self.condition_failing = bulk_gauge(
             "sluice_object_condition_failing",
             "1 for each condition other than Ready that reports a problem, or is Unknown. Other conditions have no"
@@ -148,7 +155,7 @@ class Metrics:
         )
         self.dead_letters = gauge(
             "sluice_consumer_group_dead_letters",
-            "Offsets in the group's dead-letter topic that no completed Redrive has read. "
+            "Offsets in the group's dead-letter topic that no finished Redrive has handled. "
             "Dismissed dead letters don't count.",
             [*_OF_GROUP, "topic"],
         )

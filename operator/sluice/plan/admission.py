@@ -69,6 +69,7 @@ from sluice.plan.tenant.prefixes import explain_refused_external, fold_topic_nam
 from sluice.plan.text import format_count
 from sluice.plan.topic import retention_classes
 from sluice.plan.topic.full_scan import find_retained_ids
+from sluice.plan.topic.unconfirmed_changes import warn_of_unconfirmed_changes
 from sluice.plan.user.ineffective_acls import check_user_acls
 from sluice.plan.user.previous_certificates import warn_of_late_strimzi_keys
 from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name, explain_unusable_none
@@ -169,6 +170,8 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
         warnings += warn_of_lock_changes(body, old_body)
     old_body = _drop_if_moved(body, old_body)
     warnings += find_spec_mistakes(body, old_body, view.cluster, view.windows, view.brokers).warnings
+    if body["kind"] == "Topic":
+        warnings += warn_of_unconfirmed_changes(body, old_body, view.cluster)
     if body["kind"] == "Topic" and view.cluster is not None:
         warnings += explain_default_replicas(body, old_body, broker_count(view.cluster))
     return warnings

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from pydantic import TypeAdapter, ValidationError
 
-from sluice.api.base import GROUP, Model
+from sluice.api.base import ANNOTATE_COMMAND, GROUP, Model
 from sluice.api.kind import Kind
 from sluice.api.objects import Cluster
 from sluice.api.replay import REPLAY_JOB
@@ -130,7 +130,7 @@ def explain_restored_claim(
         return None
     return (
         f"{verb.annotation} was ignored, because {glass.user} set it at {glass.at} for an earlier {of.kind}. To skip "
-        f"the approvals for this {of.kind} too, change the reason in the annotation"
+        f"the approvals for this {of.kind} too, change the reason in the annotation with {ANNOTATE_COMMAND}"
     )
 
 
@@ -265,7 +265,8 @@ def decide_approval(
         return ApprovalRuling(approval)
     if (glass := broken_glass(annotations, plan_hash, before, extended)) is not None:
         return ApprovalRuling(approval.model_copy(update={"broken_glass": glass}))
-    command = f"kubectl sluice {of.noun} approve {name} (or set the annotation sluice.dev/approve: {plan_hash})"
+    by_annotation = f"set the annotation sluice.dev/approve: {plan_hash} with {ANNOTATE_COMMAND}"
+    command = f"kubectl sluice {of.noun} approve {name} (or {by_annotation})"
     waits = _wait_text(wanted, list(by_user), plan_hash, requester, command)
     if (of_another := read_recorded_glass(annotations)) is not None:
         waits += f". The break-glass override by {of_another.user} applied only to an earlier plan"

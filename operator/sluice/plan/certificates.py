@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.certificates import FirstExpiry
 from sluice.api.cluster import BootstrapService
 from sluice.api.listener import Listener
 from sluice.manifests import names
@@ -17,6 +18,7 @@ from sluice.manifests.node import Node
 AUTHORITY_LIFETIME: Final = timedelta(days=3653)
 LIFETIME: Final = timedelta(days=365)
 """Lifetime of the certificates of nodes, operator and Users."""
+NODE_CERTIFICATES: Final = "the nodes' certificates"
 _RENEW_AT: Final = 2 / 3
 """Share of its lifetime after which a certificate is renewed."""
 
@@ -124,6 +126,13 @@ def renewal_time(facts: CertificateFacts) -> datetime:
     if facts.not_after >= facts.latest:
         return facts.not_after
     return facts.not_before + (facts.not_after - facts.not_before) * _RENEW_AT
+
+
+def find_first_expiry(ends: Mapping[str, datetime | None]) -> FirstExpiry | None:
+    """The certificate that expires first. Of several that expire at the same time, the one that is listed first."""
+    known = {what: end for what, end in ends.items() if end is not None}
+    first = min(known, key=known.__getitem__, default=None)
+    return None if first is None else FirstExpiry(certificate=first, expires=known[first])
 
 
 def why_renew(facts: CertificateFacts | None, common_name: str, wanted: Collection[str], now: datetime) -> str | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import difflib
 import json
 import math
+import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import cache
@@ -37,6 +38,8 @@ _REWRITES: Final = {
     "!isQuantity(self) || quantity(self).isGreaterThan(quantity('0'))": "!self.matches('^[0.]+[A-Za-z]*$')",
 }
 """Syntax that only Kubernetes' CEL has, and the same in Sluice's."""
+_FORMAT_OF_NUMBER: Final = re.compile(r'^"([^"%]*)%d([^"%]*)"\.format\(\[(.*)\]\)$')
+"""Likewise, a message with one number in it."""
 
 
 class FieldFault(NamedTuple):
@@ -52,6 +55,7 @@ def compile_rule(rule: str) -> Node:
     """Compile a CRD's rule about ``self`` and ``oldSelf``. Raises ValueError if Sluice's CEL lacks a part of it."""
     for theirs, ours in _REWRITES.items():
         rule = rule.replace(theirs, ours)
+    rule = _FORMAT_OF_NUMBER.sub(r'"\1" + string(\3) + "\2"', rule)
     parser = CelParser(rule, ("self", "oldSelf"))
     if parser.mistakes:
         raise parser.mistakes[0]
@@ -65,10 +69,10 @@ def _keeps_rule(rule: str, value: Any, old: Any) -> bool:
         return False
 
 
-def _format_message(rule: Body, value: Any) -> str:
+def _format_message(rule: Body, value: Any, old: Any) -> str:
     if "messageExpression" not in rule:
         return str(rule["message"])
-    return str(compile_rule(rule["messageExpression"])({"self": value, STEPS_LEFT: math.inf}))
+    return str(compile_rule(rule["messageExpression"])({"self": value, "oldSelf": old, STEPS_LEFT: math.inf}))
 
 
 @cache
@@ -179,7 +183,7 @@ def _check_own_rules(schema: Body, value: Any, old: Any, path: FieldPath) -> Ite
         if not _keeps_rule(rule["rule"], now, before):
             field_path = rule.get("fieldPath", "").split(".")[1:]
             is_old = now == before and not is_about_change
-            yield FieldFault((*path, *field_path), _format_message(rule, now), is_old)
+            yield FieldFault((*path, *field_path), _format_message(rule, now, before), is_old)
 
 
 def _check_item_rules(schema: Body, items: list[Any], old: Any, path: FieldPath) -> Iterator[FieldFault]:

@@ -38,6 +38,7 @@ from sluice.plan.admission_review import build_view, warn_of_admitted_spec, warn
 from sluice.plan.crd_validation import FieldFault, FieldPath, apply_crd, find_broken_rules
 from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.possible_states import PossibleState, list_possible_states
+from sluice.plan.renames import GRACE_TEXT
 from sluice.plan.replay.planning.expression_checks import (
     add_dead_letter_topic,
     check_expressions,
@@ -47,11 +48,17 @@ from sluice.plan.replay.planning.expression_checks import (
 from sluice.plan.schema.compatibility import check_schema_change
 from sluice.plan.spec_mistakes import explain_mistyped_values, quote_settings
 from sluice.plan.tenant.prefixes import fold_topic_name
+from sluice.plan.topic.unconfirmed_changes import warn_of_more_partitions
+from sluice.plan.user.renames import explain_other_credentials
 from sluice.schema.schema import Schema
 
 _READY: Final = {"observedGeneration": 1, "conditions": [{"type": "Ready", "status": "True"}]}
 _FIELD: Final = re.compile(r"\bspec(\.\w+)+")
 _SCHEMA: Final = ("spec", "schema")
+_TTL_IN_GIT: Final = (
+    "if a GitOps tool applies this manifest, remove spec.ttlSecondsAfterFinished. The tool would create the ReplayJob "
+    "again each time that Sluice deletes it, and a replay that has failed would continue"
+)
 
 
 class CheckLevel(StrEnum):
@@ -207,6 +214,8 @@ class ManifestChange:
         yield from _rate(list(self._check_cluster_fit(key)), [])
         if _count_errors(broken_rules):
             return
+        if key.kind == "ReplayJob" and "ttlSecondsAfterFinished" in body["spec"]:
+            yield ManifestFinding(CheckLevel.WARNING, _TTL_IN_GIT, ("spec", "ttlSecondsAfterFinished"))
         if self.is_changed(key):
             try:
                 KINDS[key.kind].spec.model_validate(body["spec"])
@@ -385,14 +394,11 @@ class ManifestChange:
     def _describe_removal(self, key: Key) -> ManifestFinding:
         body = self._old[key]
         name, spec = name_in_kafka(body), body["spec"]
-        if (successor := self._owners.get(_find_claim(body))) is not None:
-            effect = f"{successor} takes over {name} in Kafka. Apply it before this one is deleted"
+        successor = self._owners.get(_find_claim(body))
+        if successor is not None and key.kind != "DeletedTopic":
+            effect = self._describe_rename(body, successor)
         elif spec.get("deletionPolicy") == "Delete":
-            what = f"topic {name} with all its records" if key.kind == "Topic" else "its data"
-            when = f" after {spec['deletionWindow']}" if "deletionWindow" in spec else ""
-            effect = (
-                f"deleting this object also deletes {what}{when}. To prevent that, first apply deletionPolicy: Retain"
-            )
+            effect = f"deleting this object also {_describe_deleted_data(body)}"
         elif key.kind == "Topic":
             effect = f"topic {name} stays in Kafka, but is no longer managed. Its records aren't moved to another topic"
         else:
@@ -400,6 +406,44 @@ class ManifestChange:
                 ", but its data is kept" if "deletionPolicy" in spec else ""
             )
         return ManifestFinding(CheckLevel.WARNING, f"removed: {effect}")
+
+    def _describe_rename(self, old: Body, successor: Key) -> str:
+        """The takeover from a removed object, and the loss if the successor is too late or can't take over."""
+        takes_over = f"{successor} takes over {name_in_kafka(old)} in Kafka"
+        if old["kind"] == "Topic" and old["spec"].get("deletionPolicy") != "Delete":
+            return f"{takes_over}, and the topic keeps its records"
+        loss = _describe_late_loss(old)
+        if (why := self._explain_unfit_successor(old, successor)) is not None:
+            return f"{successor} can't take over from this object, because {why}. Deleting this object {loss}"
+        return (
+            f"{takes_over} only if it is created before this object is deleted, or under Argo CD within {GRACE_TEXT} "
+            f"afterwards. Otherwise, deleting this object {loss}"
+        )
+
+    def _explain_unfit_successor(self, old: Body, successor: Key) -> str | None:
+        if successor.namespace != old["metadata"]["namespace"] and old["kind"] == "User":
+            return "it is in another namespace"
+        if old["kind"] == "User" and successor in self._parsed:
+            with suppress(InvalidSpecError):
+                return explain_other_credentials(parse(old), self._parsed[successor])
+        return None
+
+
+def _describe_deleted_data(body: Body) -> str:
+    """The effect of ``deletionPolicy: Delete``, and its prevention."""
+    name = name_in_kafka(body)
+    data = {"Topic": f"topic {name} with all its records", "ConsumerGroup": f"group {name} with its offsets"}
+    when = f" after {body['spec']['deletionWindow']}" if "deletionWindow" in body["spec"] else ""
+    return f"deletes {data.get(body['kind'], 'its data')}{when}. To prevent that, first apply deletionPolicy: Retain"
+
+
+def _describe_late_loss(old: Body) -> str:
+    """The effect of deleting an object whose successor doesn't take over."""
+    if old["kind"] == "User":
+        return "ends its clients' access, and any credentials that Sluice has issued for it stop working"
+    if old["spec"].get("deletionPolicy") == "Delete":
+        return _describe_deleted_data(old)
+    return "discards its status, so that startPosition applies again to partitions without a committed offset"
 
 
 def _soften_if_lifted(
@@ -416,14 +460,10 @@ def _find_waiting_changes(spec: Body, old: Body, *, is_renamed: bool) -> Iterato
     """Changes of a Topic that are admitted, but then aren't applied, or may wait for a confirmation."""
     partitions = spec.get("partitions", 0)
     if is_renamed and 0 < partitions < old.get("partitions", 0):  # under the same name, a rule of the CRD applies
-        why = f"its topic has {old['partitions']} partitions, and Kafka can't remove any: keep that number"
+        why = f"set partitions back to {old['partitions']}: the topic has that many, and Kafka can't remove any"
         yield ManifestFinding(CheckLevel.ERROR, why, ("spec", "partitions"))
-    if partitions > old.get("partitions", partitions) and spec.get("allowPartitions") != partitions:
-        why = (
-            "adding partitions moves keys to other partitions: if the topic was ever written to, set "
-            f"spec.allowPartitions: {partitions}"
-        )
-        yield ManifestFinding(CheckLevel.WARNING, why, ("spec", "partitions"))
+    if is_renamed and (warning := warn_of_more_partitions(spec, old.get("partitions"))):  # otherwise admission warns
+        yield ManifestFinding(CheckLevel.WARNING, warning, ("spec", "partitions"))
     for name in ("retention.ms", "retention.bytes", "cleanup.policy"):
         if spec.get("config", {}).get(name) != old.get("config", {}).get(name):
             why = (

@@ -1,16 +1,50 @@
 """Renamed objects: the successor that continues an object's work on the same topic, group or user in Kafka.
 
 Kubernetes can't rename an object. A rename is a new object with the same name in Kafka, and then the deletion of the
-old one.
+old one. Argo CD prunes before it applies, so an object that it tracks has a grace period after its deletion, in which
+the new object may still arrive.
 """
 
 from __future__ import annotations
 
-from datetime import datetime
+from datetime import datetime, timedelta
+from typing import Final
 
-from sluice.api.objects import Body, Cluster
+from sluice.api.objects import KINDS, Body, Cluster
 from sluice.plan.ownership import allows_namespace, has_in_kafka, name_in_kafka
 from sluice.plan.tenant.prefixes import Tenancy
+
+TRACKING_ANNOTATION: Final = "argocd.argoproj.io/tracking-id"
+_GRACE_SECONDS: Final = 30
+GRACE: Final = timedelta(seconds=_GRACE_SECONDS)
+GRACE_TEXT: Final = f"{_GRACE_SECONDS} seconds"
+_MARGIN_SECONDS: Final = 2.0
+"""Timestamps have whole seconds, and the watch needs a moment to deliver the last successor that they allow."""
+_CERTAINLY_OVER: Final = timedelta(minutes=5)
+"""The age of a deletion that no difference of clocks explains. Restarts of the operator can't delay it further."""
+
+
+def is_tracked_by_argo_cd(body: Body) -> bool:
+    """Whether Argo CD has marked the object as a part of an Application."""
+    return bool((body["metadata"].get("annotations") or {}).get(TRACKING_ANNOTATION))
+
+
+def count_grace_left(body: Body, waited_seconds: float, now: datetime) -> float:
+    """Seconds that are left of the grace period of a deleted object, for which the operator has already waited."""
+    if now - datetime.fromisoformat(body["metadata"]["deletionTimestamp"]) > _CERTAINLY_OVER:
+        return 0.0
+    return max(0.0, _GRACE_SECONDS + _MARGIN_SECONDS - waited_seconds)
+
+
+def describe_grace(kind: str) -> str:
+    """The message of a deleted object during its grace period."""
+    message = (
+        f"this {kind} is deleted after {GRACE_TEXT}, because Argo CD may be renaming it. If a new {kind} for the same "
+        f"{KINDS[kind].noun} is created in that time, it takes over"
+    )
+    if kind == "User":
+        return f"{message}. Until then, clients keep their access. To end it now, run kubectl sluice revoke user"
+    return message
 
 
 def may_succeed(old: Body, new: Body, cluster: Cluster) -> bool:
@@ -34,7 +68,10 @@ def may_succeed(old: Body, new: Body, cluster: Cluster) -> bool:
     if deleted_at is None:
         return True
     # A deletion that an outage has delayed must not be cancelled by an object that arrives later.
-    return datetime.fromisoformat(new["metadata"]["creationTimestamp"]) <= datetime.fromisoformat(deleted_at)
+    latest = datetime.fromisoformat(deleted_at)
+    if is_tracked_by_argo_cd(old):
+        latest += GRACE
+    return datetime.fromisoformat(new["metadata"]["creationTimestamp"]) <= latest
 
 
 def order_by_deletion(body: Body) -> tuple[bool, str, str]:

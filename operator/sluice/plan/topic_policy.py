@@ -83,6 +83,12 @@ def read_policy(body: Body, *, is_managing: bool = False) -> TopicPolicy:
     )
 
 
+def restricts_replays(topic: Body) -> bool:
+    """Whether a Topic has a policy or a schema, without which a replay could start that has to wait or be refused."""
+    policy = read_policy(topic)
+    return bool(policy.approvals or policy.residency or policy.at_most_once or topic["spec"].get("schema"))
+
+
 def _has_topic(body: Body) -> bool:
     return body["kind"] == "Topic" and has_in_kafka(body, name_in_kafka(body))
 

@@ -114,7 +114,9 @@ class WarningCode(StrEnum):
     SENT_ELSEWHERE = "SentElsewhere", Weight.LOSS
     SHARED_DEAD_LETTERS = "SharedDeadLetters", Weight.LOSS
     OTHER_GROUPS_RECEIVE = "OtherGroupsReceive", Weight.HARM
+    WAITING_AGAIN = "WaitingAgain", Weight.HARM
     DEAD_LETTERS_TAKEN = "DeadLettersTaken", Weight.NOTE
+    POSITIONS_NOT_WAITING = "PositionsNotWaiting", Weight.NOTE
 
     # Rewinds.
     RECORDS_SKIPPED = "RecordsSkipped", Weight.LOSS
@@ -135,6 +137,7 @@ class WarningCode(StrEnum):
     MOVED_TO_NEAREST = "MovedToNearest", Weight.NOTE
     END_IS_STABLE_OFFSET = "EndIsStableOffset", Weight.NOTE
     OFFSETS_NOT_MOVED = "OffsetsNotMoved", Weight.NOTE
+    ALREADY_PAST = "AlreadyPast", Weight.NOTE
 
     # The workers' access, and estimates.
     SHARED_CREDENTIALS = "SharedCredentials", Weight.HARM

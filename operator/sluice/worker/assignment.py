@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from sluice.kafka.replay_positions import TRANSACTION_TIMEOUT_MS, transactional_id
+from sluice.plan.offset_ranges import RangesByPartition, format_by_partition, parse_by_partition
 from sluice.plan.replay.position.offset_metadata import PartitionOwner
 from sluice.schema.schema import Schemas
 from sluice.worker.compressed_assignment import expand_assignment
@@ -30,6 +31,7 @@ _OPTIONAL: Final = (
     "archive",
     "bookmarks",
     "standby",
+    "gaps",
 )
 
 
@@ -194,6 +196,8 @@ class Assignment:
     bookmarks: tuple[tuple[int, ...], ...] = ()
     """For each slice, the ascending source offsets whose places in the target are committed with its positions."""
     standby: StandbyCopy | None = None
+    gaps: RangesByPartition = field(default_factory=dict, hash=False)
+    """The offsets within the slices that a Redrive leaves out, because their dead letters are no longer waiting."""
 
     def owner(self, shard: int) -> PartitionOwner | None:
         """Owner of the positions that ``shard`` may resume from; None before the first reassignment."""
@@ -235,10 +239,11 @@ class Assignment:
 
         Optional fields are left out if unset, so that a worker of an earlier release can read a plan that it supports.
         """
-        value = asdict(replace(self, slices=())) | {
+        value = asdict(replace(self, slices=(), gaps={})) | {
             "format": FORMAT,
             "routes": [route.as_json() for route in self.routes],
             "slices": [s.row() for s in self.slices],
+            "gaps": format_by_partition(self.gaps),
         }
         del value["rules"]
         if (rules := self.rules.as_json()) is not None:
@@ -275,6 +280,7 @@ class Assignment:
                 "archive": _archive(value.get("archive")),
                 "bookmarks": tuple(map(tuple, value.get("bookmarks", ()))),
                 "standby": _standby(value.get("standby")),
+                "gaps": parse_by_partition(value.get("gaps")),
                 "limits": WorkerLimits(**value["limits"]),
                 "rules": RecordRules.read(value.get("rules")),
                 "partitioning": _partitioning(value.get("partitioning")),

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sluice.kafka.record_errors import RefusedError, ReplayError
 from sluice.kafka.records.batch import RecordBatch, split_batches
+from sluice.plan.offset_ranges import OffsetRanges
 from sluice.plan.replay.planning.estimate import MOST_SAMPLES, SampledBatch
 from sluice.plan.replay.position.offset_metadata import invalid_sample
 from sluice.worker.migration_samples import MigrationSample, choose_samples, sample_migration
@@ -37,7 +38,8 @@ _SAMPLES_EACH: Final = 2
 class DryRunBatch:
     """A sampled batch of ``topic``, with its partition's range. ``met`` counts the sampled offsets that lay in it.
 
-    ``start`` and ``end`` are offsets, times are Unix milliseconds; ``end`` and ``to_ms`` are exclusive.
+    ``start`` and ``end`` are offsets, times are Unix milliseconds; ``end`` and ``to_ms`` are exclusive. ``gaps``
+    is the text of the `OffsetRanges` that the plan leaves out.
     """
 
     topic: str
@@ -48,6 +50,7 @@ class DryRunBatch:
     met: int = 1
     start: int = 0
     end: int = _ANY
+    gaps: str = ""
 
 
 @dataclass(frozen=True)
@@ -133,15 +136,17 @@ def _sample_batch(
     from sluice.worker.selection.decompress_and_repack import BatchOpener
 
     # A batch may reach beyond the range, at both ends: only what lies inside counts.
-    offsets = max(1, min(sample.end, batch.next_offset) - max(sample.start, batch.base_offset))
+    gaps = OffsetRanges.parse(sample.gaps)
+    planned = OffsetRanges.between(sample.start, sample.end) - gaps
+    offsets = max(1, planned.within(batch.base_offset, batch.next_offset).count)
     if batch.control or not batch.records:
         return SampledBatch(offsets, 0, 0, 0, 0, batch.max_timestamp, sample.met), []
     rules = trial.rules[sample.topic]
     opener = BatchOpener(
-        sample.end, sample.from_ms, sample.to_ms, rules, _ANY, where, f"{sample.topic}/{sample.partition}"
+        sample.end, sample.from_ms, sample.to_ms, rules, _ANY, where, f"{sample.topic}/{sample.partition}", gaps=gaps
     )
     columns, problems, taken = opener.opened(BatchColumns.of([batch]), sample.start)
-    inside = (columns.offsets >= sample.start) & (columns.offsets < sample.end)
+    inside = (columns.offsets >= sample.start) & (columns.offsets < sample.end) & ~opener.find_in_gaps(columns.offsets)
     records = int(inside.sum())
     if trial.full:
         migrated += sample_migration(rules, columns, taken, sample.topic, sample.partition)

@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from sluice.kafka.records.batch import max_timestamp
 from sluice.kafka.replay_positions import Position
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.offset_ranges import OffsetRanges
+from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import Counts, PartitionOwner
 from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, RestoreNote
 from sluice.plan.replay.position.source_target_offset_mapping import note_written
@@ -125,6 +127,8 @@ class PartitionCopy(Outbox):
     reported_note: RestoreNote = NO_NOTE
     map_offsets: Callable[[Sequence[int], int], None] | None = None
     """Receives the source offsets of each written batch, and its offset in the target, before ``in_target`` moves."""
+    handled: HandledOffsets | None = None
+    """The offsets that a Redrive has handled. None in other replays, and once they are unknown or too scattered."""
 
     @property
     def end(self) -> int:
@@ -184,6 +188,9 @@ class PartitionCopy(Outbox):
     def count(self, batch: OutputBatch) -> None:
         """Add a passed batch to the counts, and queue its dead letters, which belong in the same transaction."""
         self.counts += batch.counts()
+        if self.handled is not None:
+            passed = OffsetRanges.between(self.handled.until, batch.next_offset)
+            self.handled = self.handled.add(passed - batch.passed_over, batch.next_offset)
         if self.dead is not None and batch.letters:
             self.dead.queue.extend(OutputBatch(letter.view, letter.records, 0) for letter in batch.letters)
             self.dead.queued_bytes += sum(len(letter.view) for letter in batch.letters)
@@ -240,6 +247,7 @@ class PartitionCopy(Outbox):
             leader_epoch=epoch,
             bookmarks=self.in_target,
             note=self.note,
+            handled=self.handled,
         )
 
 

@@ -216,7 +216,7 @@ class Feeder:
         if not self._skip_expired:
             fate = fate or (
                 f"were deleted from the source before they were copied (the partition now starts at offset {first}). "
-                "Increase the source's retention"
+                "To keep the remaining records, increase the source's retention"
             )
             raise RangeLostError(
                 f"{partition.source}: offsets {lost_from} to {until - 1} {fate}",

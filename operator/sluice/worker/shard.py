@@ -12,6 +12,8 @@ from sluice.kafka.replay_positions import Position
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.offset_ranges import NO_OFFSETS
+from sluice.plan.replay.position.handled_offsets import resume_handled
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.worker.assignment import Assignment, Slice
 from sluice.worker.errors import BadPlanError
@@ -119,6 +121,10 @@ class Shard:
             raise BadPlanError(
                 f"{source} can have at most {MOST_BOOKMARKS} bookmarks, and only with one target partition"
             )
+        # With latestPerKey, the older dead letters of a key are left out. If the latest one stopped waiting, the next
+        # Redrive would send only those, and leave an old value as the key's last one.
+        records_handled = self._assignment.redrive is not None and not rules.latest_per_key
+        handled = resume_handled(position.handled, slice_.start, position.offset) if records_handled else None
         return PartitionCopy(
             route=route,
             source=source,
@@ -139,6 +145,8 @@ class Shard:
                 codecs=[codecs.get(destination.place.topic) for destination in destinations] if codecs else (),
                 maximum_rate=maximum_rate,
                 lists_offsets=is_standby,
+                gaps=self._assignment.gaps.get(slice_.partition, NO_OFFSETS),
+                lists_passed_over=handled is not None,
             ),
             position=position.offset,
             counts=position.counts,
@@ -153,6 +161,7 @@ class Shard:
             in_target=position.bookmarks,
             note=position.note,
             reported_note=position.note,
+            handled=handled,
         )
 
     def _dead_letter_outbox(self, source: TopicPartition) -> DeadLetterOutbox | None:

@@ -247,10 +247,10 @@ def wait_for(step: Coroutine[Any, Any, T], loop: asyncio.AbstractEventLoop) -> T
     return asyncio.run_coroutine_threadsafe(step, loop).result()
 
 
-async def report_stuck(here: World, key: Key, place: TopicPartition, offset: int, next_record: int) -> None:
+async def report_stuck(here: World, key: Key, place: TopicPartition, offset: int, **fields: object) -> None:
     """Write the status that the operator writes after five minutes without a commit."""
     since = f"{here.now:%Y-%m-%dT%H:%M:%SZ}"
-    stuck = {"topic": place.topic, "partition": place.partition, "offset": offset, "nextRecord": next_record}
+    stuck = {"topic": place.topic, "partition": place.partition, "offset": offset, **fields}
     status = {"stuck": [stuck | {"since": since}]}
     await here.kube.patch(API_VERSION, key.kind, key.namespace, key.name, {"status": status}, subresource="status")
 
@@ -267,7 +267,7 @@ async def test_a_stuck_group_skips_the_record_behind_a_transactions_marker_and_n
     await commit(here, group, before)
     key = await here.apply("ConsumerGroup", "billing", {"groupId": group, "topics": [orders]})
     await here.settle(key)
-    await report_stuck(here, key, stuck, 81, next_record=82)
+    await report_stuck(here, key, stuck, 81, nextRecord=82)
     loop = asyncio.get_running_loop()
 
     def story(page: Page) -> None:
@@ -288,10 +288,16 @@ async def test_a_stuck_group_skips_the_record_behind_a_transactions_marker_and_n
         photograph(page, "stuck")
 
         wait_for(commit(here, group, {stuck: 84}), loop)  # a corrected consumer reads on while the page is open
-        expect(card(page, "Rewind")).to_contain_text("would now move it back")
-        expect(button(page, "Start Rewind")).to_be_disabled()
+        expect(card(page, "Rewind")).to_contain_text("leaves the group where it has passed the offset")
         wait_for(commit(here, group, {stuck: 81}), loop)
-        expect(button(page, "Start Rewind")).to_be_enabled()
+        # The checkboxes move when the note disappears, so a click at that moment would miss them.
+        expect(card(page, "Rewind")).not_to_contain_text("leaves the group where it has passed the offset")
+
+        page.get_by_role("checkbox", name="Only move forward").uncheck()  # the plan sets it again
+        expect(page.get_by_role("region", name="Manifest")).to_have_count(0)
+        button(page, "Plan").click()
+        expect(page.get_by_role("region", name="Manifest")).to_contain_text("onlyForward: true")
+        page.get_by_role("checkbox", name="Skip").check()
         button(page, "Start Rewind").click()
         expect(card(page, "State").locator("header")).to_contain_text("Completed")
         page.go_back()
@@ -300,6 +306,22 @@ async def test_a_stuck_group_skips_the_record_behind_a_transactions_marker_and_n
 
     await browse(here, f"groups/{group}", story)
     assert await committed(here, group) == before | {stuck: 83}
+
+
+async def test_a_group_whose_member_is_busy_elsewhere_is_offered_no_skip(here: World, guarded: KafkaCluster) -> None:
+    orders = await make_orders(here, guarded)
+    group = f"{here.namespace}.billing"
+    stuck = TopicPartition(orders, 2)
+    await commit(here, group, {stuck: 7})
+    key = await here.apply("ConsumerGroup", "billing", {"groupId": group, "topics": [orders]})
+    await here.settle(key)
+    await report_stuck(here, key, stuck, 7, memberBusy=True)
+
+    def story(page: Page) -> None:
+        expect(card(page, "Stuck partitions")).to_contain_text("is committing offsets in other partitions")
+        expect(card(page, "Stuck partitions")).not_to_contain_text(re.compile("skip|rewind", re.IGNORECASE))
+
+    await browse(here, f"groups/{group}", story)
 
 
 async def test_a_rewind_announces_its_approval_and_the_approver_sees_the_commands_description(
@@ -350,7 +372,8 @@ async def test_the_overview_shows_the_active_controller_only_while_it_is_known(h
 
     def answer(route: Route) -> None:
         clusters = [summarise_cluster(body, here.now).as_json()]
-        route.fulfill(json={"clusters": clusters, "archives": [], "elsewhere": [], "troubled": [], "notes": []})
+        others = {name: [] for name in ("archives", "elsewhere", "holds", "troubled", "notes")}
+        route.fulfill(json={"clusters": clusters, **others})
 
     def story(page: Page) -> None:
         page.route("**/api/overview?*", answer)

@@ -115,7 +115,7 @@ async def test_a_group_is_rewound_to_a_time_of_the_timeline_and_back(here: World
             field(page, "To").click()
             type_slowly(page, "Latest\n")
             expect(card(page, "Rewind")).to_contain_text('change nothing. To skip records, clear "Only move back"')
-            type_slowly(page, "\t\t \t\n")  # past the name, clear "Only move back", and press Plan
+            type_slowly(page, "\t\t \t\t\n")  # past the name, clear "Only move back", and press Plan
             expect(button(page, "Start Rewind")).to_be_disabled()
             page.get_by_label("Skip up to 300 records").check()
             expect(button(page, "Start Rewind")).to_be_enabled()
@@ -143,8 +143,8 @@ async def test_a_group_is_rewound_to_a_time_of_the_timeline_and_back(here: World
 
         page.set_viewport_size({"width": 390, "height": 800})
         page.go_back()
-        expect(page.locator(".mark.bad span")).to_be_visible()
-        lane, name = (page.locator(one).bounding_box() for one in (".lane:has(.mark.bad)", ".mark.bad span"))
+        expect(page.locator(".mark.hollow span")).to_contain_text("Rewind was undone")
+        lane, name = (page.locator(one).bounding_box() for one in (".lane:has(.mark.hollow)", ".mark.hollow span"))
         assert lane["x"] - 1 <= name["x"] <= lane["x"] + lane["width"] - name["width"] + 1
 
     await browse(here, "groups", story)

@@ -273,7 +273,7 @@ async def test_a_missing_permission_to_read_is_reported(guarded: KafkaCluster) -
     settings = ConnectionSettings(
         (guarded.bootstrap_of("TLS"),), tls=True, ca_pem=guarded.ca.ca_pem, cert_pem=pair.cert_pem, key_pem=pair.key_pem
     )
-    with pytest.raises(BrowseError, match="User shop/nobody may not read topic orders: choose a User with an ACL"):
+    with pytest.raises(BrowseError, match="User shop/nobody may not read topic orders: give that user an ACL"):
         await resolve_range(KafkaSession(settings, "User shop/nobody"), "orders", None, None)
 
 

@@ -4,24 +4,16 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
 from pathlib import Path
 
 import yaml
 
-from e2e.cluster.embedded import binaries
-from tests.support.helm import CHART
+from tests.support.promtool import RULES, promtool
 
 TESTS = Path(__file__).parent / "rules" / "alerts_test.yaml"
-RULES = CHART / "rules" / "alerts.yaml"
 METRIC = re.compile(r"\b(?:sluice|kafka)_\w+")
 OTHER_SOURCE = re.compile(r"absent|vector|scalar|ALERTS|sluice:|__name__")
 """With one of these, an expression may have a result although none of its metrics has a series."""
-
-
-def promtool(*arguments: str) -> None:
-    done = subprocess.run([str(binaries.promtool()), *arguments], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def may_have_result(rule: dict, case: dict) -> bool:

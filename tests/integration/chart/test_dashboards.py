@@ -41,6 +41,7 @@ class Operator:
         owner = Key("MessagingCluster", *cluster)
         for gauge, labels, value in (
             (metrics.object_ready, ("MessagingCluster", *cluster, "Rolling"), 0),
+            (metrics.object_info, ("MessagingCluster", *cluster, "demo", "", "", ""), 1),
             (metrics.disk_size, broker, 1e9),
             (metrics.disk_free, broker, 1e8 - 1000 * second),
             (metrics.follower_lag, (*broker, "orders"), 7),
@@ -52,6 +53,9 @@ class Operator:
             metrics.replace(owner, gauge, {labels: value})
         owner = Key("ConsumerGroup", "payments", "shop")
         metrics.replace(owner, metrics.object_ready, {("ConsumerGroup", "payments", "shop", "Lagging"): 0})
+        metrics.replace(owner, metrics.object_info, {("ConsumerGroup", "payments", "shop", "demo", "", "shop", ""): 1})
+        metrics.replace(owner, metrics.dead_letters, {(*cluster, "", "shop", "orders-dlq"): 14})
+        metrics.replace(owner, metrics.dead_letter_seconds, {(*cluster, "", "shop", "orders-dlq"): 60 + second})
         metrics.replace(owner, metrics.group_lag_records, {consumed: 40 + second})
         metrics.replace(owner, metrics.group_lag_seconds, {consumed: 400 + second})
         metrics.replace(owner, metrics.group_burn_rate, {(*cluster, "", "shop", "1h"): 20})

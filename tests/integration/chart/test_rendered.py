@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -326,11 +327,30 @@ def test_dashboards_link_to_the_runbooks_if_their_url_is_set(helm: Helm) -> None
     assert links() == set()
 
 
+def test_the_notes_warn_if_the_alerts_link_to_runbooks_that_no_pager_can_open(helm: Helm, tmp_path: Path) -> None:
+    chart = shutil.copytree(CHART, tmp_path / "sluice")
+    # `helm template` prints no notes, so another template includes them.
+    (chart / "templates" / "notes.yaml").write_text('text: {{ include "sluice/templates/NOTES.txt" . | quote }}')
+
+    def warns(**rule: Any) -> bool:
+        values = {"metrics": {"prometheusRule": rule}}
+        notes = helm("template", str(chart), KUBE_VERSION, "--show-only=templates/notes.yaml", values=values)
+        return "metrics.prometheusRule.runbooks" in notes
+
+    assert warns(enabled=True)
+    assert not warns(enabled=True, runbooks="https://docs.example/runbooks")
+    assert not warns(enabled=False)
+
+
 def test_dashboards_also_work_with_a_prometheus_that_renames_the_namespace_label(helm: Helm) -> None:
     for body in dashboards(helm, dashboards={"enabled": True}, clusterNamespaces=["payments"]).values():
         targets = [target for panel in body["data"]["panels"] for target in panel.get("targets", ())]
         for target in targets:
-            if "sluice_" in target["expr"]:
+            if "ALERTS" in target["expr"]:
+                columns, _, selection = target["expr"].partition(")")
+                assert " namespace, exported_namespace," in columns
+                assert not re.search(r"\bnamespace\b", selection)
+            elif "sluice_" in target["expr"]:
                 assert not re.search(r"\bnamespace\b", target["expr"] + target["legendFormat"])
             else:
                 assert "exported_namespace=" not in target["expr"]

@@ -75,8 +75,15 @@ def test_partitions_can_be_omitted_and_later_set_to_the_topics_current_number(ap
     stored = api.update(stored, replace_at_path(SPEC, "partitions", None), dry_run=False)
     assert "partitions" not in stored["spec"]
     api.update(stored, {**SPEC, "partitions": 12})
-    with pytest.raises(RefusedError, match="can't be lower than the topic's current number"):
+    with pytest.raises(RefusedError, match="set partitions back to 12: partitions can't be lower than the topic's"):
         api.update(stored, {**SPEC, "partitions": 6})
+    api.delete(stored)
+
+
+def test_without_a_status_the_refusal_of_fewer_partitions_has_the_previous_number(api: Api) -> None:
+    stored = api.create("Topic", "parcels", {**SPEC, "partitions": 4}, dry_run=False)
+    with pytest.raises(RefusedError, match="set partitions back to 4: "):
+        api.update(stored, {**SPEC, "partitions": 2})
     api.delete(stored)
 
 

@@ -3,25 +3,30 @@
 from __future__ import annotations
 
 import asyncio
+import json
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from e2e.support.kafka import read_topic
 from e2e.support.waiting import PATIENCE
 from sluice.api.objects import key_of
 from sluice.plan.kafka_types import AclBinding, NewTopic
+from tests.integration.support.commands import sluice as run_command
 from tests.integration.support.groups import visible
-from tests.integration.support.guides import manifests
+from tests.integration.support.guides import find_block, manifests
 from tests.integration.support.kafka_state import state_of
-from tests.integration.support.replay import KEEP, arrived, producer
+from tests.integration.support.replay import KEEP, producer
 from tests.integration.support.replay_world import pod, reach_phase, started
 from tests.integration.support.world import World, open_world
 from tests.support.certificates import CertificateAuthority
 from tests.support.kafka import KafkaCluster, start_cluster
 
 PASSWORD = "made-by-strimzi"
+USERS = ("sluice", "reader")
 RESOURCES = {"topic": "Topic", "group": "Group", "transactionalId": "TransactionalId", "cluster": "Cluster"}
 
 
@@ -41,28 +46,27 @@ def strimzis(tmp_path_factory: pytest.TempPathFactory, clients_ca: CertificateAu
         "super.users": "User:ANONYMOUS",
         "listener.name.tls.ssl.truststore.location": str(folder / "clients-ca.crt"),
     }
-    with start_cluster(folder / "cluster", config=config, tls=True, scram={"sluice": PASSWORD}) as cluster:
+    with start_cluster(folder / "cluster", config=config, tls=True, scram=dict.fromkeys(USERS, PASSWORD)) as cluster:
         yield cluster
 
 
-async def play_strimzi(here: World, made: dict[str, dict[str, Any]], clients_ca: CertificateAuthority) -> None:
-    """What Strimzi does for the page's KafkaUser and KafkaTopic."""
-    user, topic = made["KafkaUser/sluice"]["spec"], next(made[name] for name in made if name.startswith("KafkaTopic/"))
+async def create_user(here: World, name: str, user: dict[str, Any], clients_ca: CertificateAuthority) -> None:
+    """What Strimzi does for a KafkaUser with this spec."""
     tls = user["authentication"]["type"] == "tls"
     if tls:
-        pair = clients_ca.issue("sluice")
+        pair = clients_ca.issue(name)
         files = {"ca.crt": clients_ca.ca_pem, "user.crt": pair.cert_pem, "user.key": pair.key_pem}
-        await here.make_secret("sluice", files | {"user.p12": "(binary)", "user.password": "of-the-store"})
+        await here.make_secret(name, files | {"user.p12": "(binary)", "user.password": "of-the-store"})
     else:
         module = "org.apache.kafka.common.security.scram.ScramLoginModule"
-        jaas = f'{module} required username="sluice" password="{PASSWORD}";'
-        await here.make_secret("sluice", {"password": PASSWORD, "sasl.jaas.config": jaas})
+        jaas = f'{module} required username="{name}" password="{PASSWORD}";'
+        await here.make_secret(name, {"password": PASSWORD, "sasl.jaas.config": jaas})
     rules = [
         AclBinding(
             RESOURCES[rule["resource"]["type"]],
             rule["resource"].get("name", "kafka-cluster"),
             "Prefixed" if rule["resource"].get("patternType") == "prefix" else "Literal",
-            "User:CN=sluice" if tls else "User:sluice",
+            f"User:CN={name}" if tls else f"User:{name}",
             "*",
             operation,
             "Allow",
@@ -71,6 +75,13 @@ async def play_strimzi(here: World, made: dict[str, dict[str, Any]], clients_ca:
         for operation in rule["operations"]
     ]
     await here.admin.create_acls(rules)
+
+
+async def play_strimzi(here: World, made: dict[str, dict[str, Any]], clients_ca: CertificateAuthority) -> None:
+    """What Strimzi does for the page's KafkaUsers and KafkaTopic."""
+    for name in USERS:
+        await create_user(here, name, made[f"KafkaUser/{name}"]["spec"], clients_ca)
+    topic = next(made[name] for name in made if name.startswith("KafkaTopic/"))
     config = tuple((key, str(value)) for key, value in topic["spec"]["config"].items())
     wanted = NewTopic(topic["metadata"]["name"], topic["spec"]["partitions"], 1, config)
     assert set((await here.admin.create_topics([wanted])).values()) == {None}
@@ -78,15 +89,16 @@ async def play_strimzi(here: World, made: dict[str, dict[str, Any]], clients_ca:
 
 
 def shop(kafka: KafkaCluster, orders: str) -> None:
-    """Orders of today."""
+    """Orders of today, of which every fifth is from Sweden."""
     client = producer(kafka)
     for number in range(300):
-        client.produce(orders, f"order {number}".encode(), partition=number % 3)
+        headers = [("country", b"DK" if number % 5 else b"SE")]
+        client.produce(orders, f"order {number}".encode(), partition=number % 3, headers=headers)
     assert client.flush(PATIENCE) == 0
 
 
 @pytest.mark.parametrize(("strimzi", "sluice"), [("tls", "TLS"), ("scram-sha-512", "SCRAM-SHA-512")])
-async def test_the_guide_leads_to_a_replay_and_leaves_users_to_strimzi(
+async def test_the_guide_leads_to_a_search_and_a_replay_and_leaves_users_to_strimzi(
     strimzi: str,
     sluice: str,
     kubeconfig: Path,
@@ -101,6 +113,7 @@ async def test_the_guide_leads_to_a_replay_and_leaves_users_to_strimzi(
         replaced = {
             "orders": orders,
             "namespace: kafka": f"namespace: {here.namespace}",
+            "-n kafka": f"-n {here.namespace}",
             "my-cluster-kafka-bootstrap.kafka.svc:9093": strimzis.bootstrap_of(listener),
             "authentication: {type: tls}": f"authentication: {{type: {strimzi}}}",
             "authentication: {type: TLS,": f"authentication: {{type: {sluice},",
@@ -119,13 +132,20 @@ async def test_the_guide_leads_to_a_replay_and_leaves_users_to_strimzi(
         assert await here.condition(cluster) == ("True", "Ready")
         await here.settle(group)
         assert await here.condition(group) == ("True", "Ready")
+
+        search = shlex.split(find_block("beside-strimzi.md", replaced, "", "topic search"))[2:]
+        code, printed, errors = await run_command(kubeconfig, *search, "--cluster", cluster.name, "-o", "json")
+        found = sorted(json.loads(line)["value"] for line in printed.splitlines())
+        assert (code, found) == (0, sorted(f"order {number}" for number in range(0, 300, 5))), errors
+
         await started(here, replay)
         worker = await pod(here, replay, tmp_path, strimzis)
         code, summary = await asyncio.to_thread(worker.run)
         assert code == 0, summary
         status = await reach_phase(here, replay, "Completed")
-        assert status["progress"]["records"] == 300
-        arrived(strimzis, orders, f"{orders}-copy")
+        assert status["progress"]["records"] == len(found)
+        copies = await asyncio.to_thread(read_topic, {"bootstrap.servers": strimzis.bootstrap}, f"{orders}-copy")
+        assert sorted(copy.value.decode() for copy in copies) == found
 
         after = await state_of(here.admin)
         for kind in ("acls", "passwords", "quotas"):

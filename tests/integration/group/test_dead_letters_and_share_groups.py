@@ -7,7 +7,7 @@ import os
 import sys
 from asyncio.subprocess import PIPE
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -21,9 +21,10 @@ from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kube.errors import KubeError
 from sluice.plan.group.share_groups import FIELDS
 from sluice.plan.kafka_types import NewTopic
+from tests.integration.support.dead_letters import redrive, run, scan_until, total
 from tests.integration.support.groups import produce, topic, visible
 from tests.integration.support.replay import KEEP, producer, read_back
-from tests.integration.support.replay_world import pod, reach_phase, started
+from tests.integration.support.replay_world import reach_phase
 from tests.integration.support.share_group import LETTERS
 from tests.integration.support.waiting import eventually
 from tests.integration.support.world import World
@@ -33,27 +34,8 @@ WITHIN, APPLIED = "DeadLettersWithinLimit", "ShareSettingsApplied"
 HOUR_MS = 3_600_000
 
 
-def total(here: World, name: str) -> float | None:
-    families = here.metrics.registry.collect()
-    values = [one.value for family in families for one in family.samples if one.name == f"sluice_consumer_group_{name}"]
-    return sum(values) if values else None
-
-
 async def message(here: World, key: Key, type_: str) -> str:
     return str(next(one["message"] for one in (await here.status(key))["conditions"] if one["type"] == type_))
-
-
-async def scan_until(here: World, key: Key, condition: Callable[[dict[str, Any]], object]) -> dict[str, Any]:
-    async def scanned() -> dict[str, Any] | None:
-        here.now = datetime.now(UTC)
-        here.restart_reconcilers()
-        await here.settle(key)
-        status = await here.status(key)
-        return status if condition(status) else None
-
-    status = await eventually(scanned)
-    assert status is not None
-    return status
 
 
 async def has_settings(here: World, group: str, expected: Mapping[str, str]) -> None:
@@ -62,23 +44,6 @@ async def has_settings(here: World, group: str, expected: Mapping[str, str]) -> 
         return {key: one.value for key, one in config.items() if one.overridden} == expected
 
     await eventually(equal)
-
-
-def redrive(group: str, form: str, origin: str) -> dict[str, Any]:
-    return {
-        "mode": "Redrive",
-        "source": {"deadLettersOf": group},
-        "redrive": {"format": form, "topics": [{"origin": origin}]},
-        "provenance": "Headers",
-        "ordering": "AcceptReordering",
-    }
-
-
-async def run(here: World, key: Key, folder: Path, kafka: KafkaCluster) -> dict[str, Any]:
-    await started(here, key, restart=True)
-    code, summary = await asyncio.to_thread((await pod(here, key, folder, kafka)).run)
-    assert code == 0, summary
-    return await reach_phase(here, key, "Completed")
 
 
 async def test_dead_letters_are_reported_until_a_redrive_for_the_group_has_sent_them_back(
@@ -151,6 +116,58 @@ async def test_dead_letters_are_reported_until_a_redrive_for_the_group_has_sent_
     await here.settle(job)
     assert (await run(here, job, tmp_path / "next-week", guarded))["progress"]["records"] == 3
     assert len((await asyncio.to_thread(read_back, guarded, orders))[0]) == 15
+
+
+@pytest.mark.parametrize("writes", ["in one batch", "in transactions"])
+async def test_after_a_filtered_redrive_only_the_other_dead_letters_wait(
+    here: World, guarded: KafkaCluster, tmp_path: Path, writes: str
+) -> None:
+    name, orders, dlq = here.namespace, f"{here.namespace}.orders", f"{here.namespace}.dlq"
+    await topic(here, orders, 1)
+    await topic(here, dlq, 1)
+    letters = {"topic": dlq, "format": "Connect"}
+    key = await here.apply("ConsumerGroup", name, {"topics": [orders], "deadLetters": letters})
+    now_ms = int(here.now.timestamp() * 1000)
+    has_markers = writes == "in transactions"
+    client = producer(guarded, **({"transactional.id": name} if has_markers else {"linger.ms": 1000}))
+    if has_markers:
+        client.init_transactions(PATIENCE)
+    for number in range(14):
+        is_garbage = number in (4, 9)
+        headers = {
+            "__connect.errors.topic": orders,
+            "__connect.errors.partition": "0",
+            "__connect.errors.exception.class.name": "shop.Garbage" if is_garbage else "shop.NoStock",
+        }
+        if has_markers:
+            client.begin_transaction()
+        at_ms = now_ms - (2 if is_garbage else 9) * HOUR_MS
+        client.produce(dlq, b"%d" % number, b"garbage" if is_garbage else b"lamp", timestamp=at_ms, headers=headers)
+        if has_markers:
+            client.commit_transaction(PATIENCE)
+    assert client.flush(PATIENCE) == 0
+    offsets_each = 2 if has_markers else 1
+    await scan_until(here, key, lambda _: total(here, "dead_letters") == 14 * offsets_each)
+
+    source = {"deadLettersOf": name, "range": {"from": {"at": "Waiting"}}}
+    waiting = {**redrive(name, "Connect", orders), "source": source}
+    job = await here.apply("ReplayJob", "lamps", {**waiting, "select": {"key": {"exact": ["lamp"]}}})
+    await here.settle(job)
+    assert (await run(here, job, tmp_path / "lamps", guarded))["progress"]["records"] == 12
+    await here.delete(job)
+    ranges = {"0": "10-17,20-27" if has_markers else "5-8,10-13"}
+    status = await scan_until(here, key, lambda status: status["deadLetters"].get("redrivenRanges") == ranges)
+    assert (total(here, "dead_letters"), status["deadLetters"]["reasons"]) == (2 * offsets_each, ["shop.Garbage"])
+    assert total(here, "dead_letter_age_seconds") == pytest.approx(here.now.timestamp() - now_ms / 1000 + 7200, abs=1)
+
+    job = await here.apply("ReplayJob", "rest", waiting)
+    await here.settle(job)
+    done = await run(here, job, tmp_path / "rest", guarded)
+    assert (done["plan"]["offsets"], done["progress"]["offsetsDone"]) == (2 * offsets_each, 2 * offsets_each)
+    assert (done["progress"]["records"], "CopiedBefore" in done["plan"].get("warningCodes", ())) == (2, False)
+    arrived = (await asyncio.to_thread(read_back, guarded, orders))[0]
+    assert sorted(int(content[1]) for _, content in arrived) == list(range(14))
+    await scan_until(here, key, lambda _: total(here, "dead_letters") == 0)
 
 
 async def test_dismissed_dead_letters_no_longer_wait_but_remain_in_their_topic(
@@ -255,7 +272,7 @@ async def test_a_share_group_follows_the_start_position_and_delivery_limit_in_it
         shown = await command(here, kubeconfig, key, "group", "show", name)
         assert "1 member, protocol share" in shown
         assert "worker-1" in shown
-        assert f"2 records are waiting in {dlq}, 2 of them from the last hour" in shown
+        assert f"2 records are waiting in {dlq} (2 arrived there in the last hour)" in shown
         (tmp_path / "client.json").write_text(f'{{"bootstrap.servers": "{guarded.bootstrap}"}}')
         shown = await command(here, kubeconfig, key, "group", "show", name, "--config", str(tmp_path / "client.json"))
         assert "1 member, protocol share" in shown

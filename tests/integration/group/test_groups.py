@@ -15,6 +15,7 @@ from confluent_kafka import TopicPartition as ConfluentPartition
 from sluice.api.base import API_VERSION
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
+from sluice.engine.runtime.loop import list_info_labels
 from sluice.kube.errors import KubeError
 from sluice.plan.kafka_types import TopicPartition
 from tests.integration.support.groups import commit, committed, member, produce, read_partition_metric, topic, visible
@@ -144,6 +145,10 @@ async def test_a_group_that_lags_burns_its_error_budget(here: World, kafka: Kafk
     labels = {"namespace": here.namespace, "cluster": "demo", "group": name, "window": "5m"}
     rate = here.metrics.registry.get_sample_value("sluice_consumer_group_error_budget_burn_rate", labels)
     assert rate == pytest.approx(20, abs=0.5), "a fifth of the time, where a hundredth is allowed"
+    del labels["window"]
+    assert 0 < here.metrics.registry.get_sample_value("sluice_consumer_group_error_budget_left_ratio", labels) < 1
+    _, namespace, _, cluster, _, group, _ = list_info_labels(key, await here.body(key))
+    assert {"namespace": namespace, "cluster": cluster, "group": group} == labels, "an alert joins the two metrics"
 
 
 async def test_a_committed_offset_outside_the_topics_range_is_reported(here: World, kafka: KafkaCluster) -> None:

@@ -156,7 +156,7 @@ async def test_the_command_for_a_stuck_group_skips_the_record_behind_markers_and
             await here.settle(key)
         assert offer_skip(parse(await here.body(key))) == (
             f"To skip the record at {name}/0:4, run:\n"
-            f"  kubectl sluice group rewind {name} --topic {name}:0 --to 5 -n {here.namespace}"
+            f"  kubectl sluice group rewind {name} --topic {name}:0 --to 5 --only-forward -n {here.namespace}"
         )
 
     spec = {"mode": "Rewind", "rewind": {"group": name, "to": {"offset": 5}, "topics": [{"topic": name}]}}

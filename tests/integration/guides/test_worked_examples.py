@@ -6,7 +6,6 @@ import json
 import re
 import time
 from pathlib import Path
-from typing import Any
 
 from e2e.support.waiting import PATIENCE
 from sluice.api.objects import Key
@@ -15,26 +14,24 @@ from tests.integration.support.billing import BillingProcess, query, running_bil
 from tests.integration.support.guides import text_of
 from tests.integration.support.replay import producer
 from tests.integration.support.waiting import eventually
-from tests.integration.support.worked_examples import NAMESPACE, WorkedExample, open_worked_example
+from tests.integration.support.worked_examples import (
+    GROUP,
+    NAMESPACE,
+    WorkedExample,
+    first_paragraph,
+    last_line,
+    open_worked_example,
+    wait_for_status,
+)
 from tests.support.docs import blocks
 
-GROUP = Key("ConsumerGroup", NAMESPACE, "billing")
 REPLAY = Key("ReplayJob", NAMESPACE, "inc-4711")
 ORDERS, LAMPS = 240, 12
-
-
-def last_line(output: str) -> str:
-    *before, last = output.splitlines(keepends=True)
-    return f"…\n{last}" if before else last
 
 
 def without_warnings(output: str) -> str:
     """For a plan whose warnings the guide has shown before."""
     return re.sub(r"(?m)(^warning: .*\n)+", "…\n", output)
-
-
-def first_paragraph(output: str) -> str:
-    return output.partition("\n\n")[0] + "\n…\n"
 
 
 def finding_about_the_group(output: str) -> str:
@@ -82,19 +79,6 @@ def write_orders(example: WorkedExample) -> None:
         at_ms = now_ms - (ORDERS + 1 - number) * 60_000
         client.produce("orders", value, customer, timestamp=at_ms, headers={"event-id": f"order-{number}"})
     assert client.flush(PATIENCE) == 0
-
-
-async def wait_for_status(example: WorkedExample, key: Key, text: str) -> dict[str, Any]:
-    """An object's status, once it contains this text."""
-    status: dict[str, Any] = {}
-
-    async def has_text() -> bool:
-        nonlocal status
-        status = await example.here.status(key)
-        return text in json.dumps(status)
-
-    await eventually(has_text, lambda: f"{text} in {status}", pause=0.5)
-    return status
 
 
 async def count_matches(example: WorkedExample, expected: str) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import subprocess
 import sys
@@ -195,8 +196,12 @@ async def test_the_commands_set_annotations_that_gitops_self_heal_does_not_remov
 
     source, target = await topics(here, 1)
     await asyncio.to_thread(fill, guarded, source, 100)
-    made = await sluice("create", "replay", "--cluster", "demo", "--source", source, "--target", target)
+    create = ("create", "replay", "--cluster", "demo", "--source", source, "--target", target)
+    await here.kube.create(json.loads((await sluice(*create, "--dry-run", "-o", "json")).stdout))
+    made = await sluice(*create)
     assert made.returncode == 0, made.stderr
+    assert "the earlier dry run with this name was replaced" in made.stderr
+    assert "ReplayJob replay already exists" in (await sluice(*create)).stderr
     key = Key("ReplayJob", here.namespace, "replay")
     await started(here, key)
     for act, phase in (("suspend", "Suspended"), ("resume", "Running"), ("cancel", "Cancelled")):

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from confluent_kafka import TopicPartition as ClientPartition
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
@@ -15,10 +17,11 @@ from sluice.engine.group.start_positions import ACTIVE
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_positions import move_positions, read_marked_positions, remove_rewind_mark
 from sluice.kafka.errors import KafkaError
+from sluice.kube.errors import KubeError
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.groups import committed, member
+from tests.integration.support.groups import committed, member, produce
 from tests.integration.support.replay_world import Deaths, reach_phase
-from tests.integration.support.rewinds import at, make_consumed_topic, undo
+from tests.integration.support.rewinds import START_MS, at, make_consumed_topic, undo
 from tests.integration.support.world import World, open_world
 from tests.support.kafka import KafkaCluster
 
@@ -62,6 +65,28 @@ async def test_a_time_rewind_runs_once_and_can_be_undone(here: World, kafka: Kaf
     )
     assert await committed(here, name) == at(name, 4, 0)
     assert (await read_marked_positions(here.admin, name)).metadata == {TopicPartition(name, 0): "done: 6"}
+
+
+async def test_a_skip_leaves_the_partition_in_which_the_group_has_read_on_and_can_be_undone(
+    here: World, kafka: KafkaCluster, kubeconfig: Path
+) -> None:
+    name = await make_consumed_topic(here, kafka)
+    await asyncio.to_thread(produce, kafka, name, 5, START_MS, 1)
+    await here.admin.alter_group_offsets(name, at(name, 1, 1))
+    skip = {"group": name, "to": {"offset": 2}, "onlyForward": True, "waitForInactiveSeconds": 600}
+    with pytest.raises(KubeError, match="onlyBack and onlyForward are both true"):
+        await here.apply("ReplayJob", "skip", {"mode": "Rewind", "rewind": skip | {"onlyBack": True}})
+    with member(kafka, name, name) as consumer:
+        key = await here.apply("ReplayJob", "skip", {"mode": "Rewind", "rewind": skip})
+        await reach_phase(here, key, "Pending")
+        await asyncio.to_thread(consumer.commit, offsets=[ClientPartition(name, 0, 4)], asynchronous=False)
+    status = await reach_phase(here, key, "Completed")
+    assert await committed(here, name) == at(name, 4, 2)
+    assert (status["rewind"]["backward"], status["rewind"]["skipped"]) == (0, 1)
+    assert "AlreadyPast" in status["rewind"]["warningCodes"]
+    await undo(here, key, kubeconfig)
+    await reach_phase(here, key, "Undone")
+    assert await committed(here, name) == at(name, 4, 1)
 
 
 async def test_a_group_is_rewound_to_an_offset_the_start_the_end_a_shift_and_a_snapshot(

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+from confluent_kafka import Consumer, Producer
 from confluent_kafka import TopicPartition as Place
+from confluent_kafka.admin import AlterConfigOpType, ResourceType
 
 from e2e.support.cluster import numbered
 from e2e.support.kafka import produce
 from sluice.api.objects import Key
 from sluice.engine.runtime.errors import WaitingError
 from sluice.kafka.errors import KafkaError
-from sluice.plan.kafka_types import NewTopic
-from tests.integration.support.holds import BROKER, PASSWORD, admin_of, every_right, tried
+from sluice.plan.kafka_types import NewTopic, TopicPartition
+from tests.integration.support.holds import BROKER, PASSWORD, admin_of, config_of, every_right, tried
 from tests.integration.support.waiting import eventually
 from tests.integration.support.world import CLUSTER, World, open_world
 from tests.support.kafka import KafkaCluster, start_cluster
@@ -52,9 +55,8 @@ async def reconcile_until_reason(here: World, key: Key, reason: str) -> str:
     return str(await eventually(message))
 
 
-async def test_without_a_super_user_a_hold_is_watched_and_reports_deleted_records(
-    here: World, kafka: KafkaCluster
-) -> None:
+async def connect_as_owner(here: World, kafka: KafkaCluster) -> None:
+    """Make Sluice a user with every permission, who isn't a super user."""
     assert kafka.ca is not None
     await here.make_secret("login", {"username": "owner", "password": PASSWORD, "ca.crt": kafka.ca.ca_pem})
     external = {
@@ -63,12 +65,72 @@ async def test_without_a_super_user_a_hold_is_watched_and_reports_deleted_record
         "authentication": {"type": "SCRAM-SHA-512", "secretName": "login"},
     }
     await here.apply("MessagingCluster", CLUSTER, {"external": external})
+
+
+async def test_without_a_super_user_a_hold_is_watched_and_reports_deleted_records(
+    here: World, kafka: KafkaCluster
+) -> None:
+    await connect_as_owner(here, kafka)
     key = await here.apply("RetentionHold", "case", {"topics": [here.namespace], "reason": "case 4711"})
     assert "isn't a super user" in await reconcile_until_reason(here, key, "Watched")
     assert await here.admin.describe_acls("User:*") == set()
     owner = admin_of(kafka, "owner")
     assert await asyncio.to_thread(tried, lambda: owner.delete_records([Place(here.namespace, 0, 3)]))
     assert "up to 3)" in await reconcile_until_reason(here, key, "HoldBroken")
+
+
+async def test_a_hold_is_broken_after_another_tool_has_let_kafka_compact_its_topic(
+    here: World, kafka: KafkaCluster
+) -> None:
+    """Compaction leaves the first offset as it is, so only the reset shows the loss."""
+    name = f"{here.namespace}-prices"
+    place = TopicPartition(name, 0)
+    config = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.001"}
+    assert await here.admin.create_topics([NewTopic(name, 1, 3, tuple(config.items()))]) == {name: None}
+    await connect_as_owner(here, kafka)
+    spec = {"topics": [name], "reason": "case 4711"}
+    key = await here.apply("RetentionHold", "case", spec)
+    await reconcile_until_reason(here, key, "Watched")
+    await asyncio.to_thread(write_prices, kafka, name, 100)
+
+    owner = admin_of(kafka, "owner")
+    reset = config_of(ResourceType.TOPIC, name, {"cleanup.policy": "compact"}, AlterConfigOpType.SET)
+    assert await asyncio.to_thread(tried, lambda: owner.incremental_alter_configs([reset]))
+
+    async def is_compacted() -> bool:
+        await asyncio.to_thread(write_prices, kafka, name, 1)  # Kafka closes a segment only at a later record
+        return await asyncio.to_thread(read_oldest_offset, kafka, name) >= 99
+
+    await eventually(is_compacted)
+    assert (await here.admin.each_earliest_offset([place])).all() == {place: 0}
+    assert (await reconcile_until_reason(here, key, "HoldBroken")).startswith("records may be lost")
+    assert name in (await here.status(key))["policyResetAt"]
+    policy = (await here.admin.describe_topic_configs({name: ["cleanup.policy"]}))[name]["cleanup.policy"]
+    assert (policy.value, policy.overridden) == ("", True)
+
+    successor = await here.apply("RetentionHold", "successor", spec)
+    await reconcile_until_reason(here, successor, "Watched")
+    await here.reconcile(key)
+    assert {found["reason"] for found in (await here.status(key))["conditions"]} == {"HoldBroken"}
+
+
+def write_prices(kafka: KafkaCluster, topic: str, count: int) -> None:
+    """Write records that all have the same key."""
+    producer = Producer({"bootstrap.servers": kafka.bootstrap})
+    for number in range(count):
+        producer.produce(topic, key="tea", value=str(number))
+    assert producer.flush(60) == 0
+
+
+def read_oldest_offset(kafka: KafkaCluster, topic: str) -> int:
+    """The offset of the first record that a consumer gets."""
+    consumer = Consumer({"bootstrap.servers": kafka.bootstrap, "group.id": topic, "enable.auto.commit": False})
+    with closing(consumer):
+        consumer.assign([Place(topic, 0, 0)])
+        record = consumer.poll(60)
+    assert record is not None
+    assert record.error() is None
+    return record.offset()
 
 
 async def test_a_hold_is_put_in_place_while_a_broker_is_dead_and_every_leader_enforces_it(

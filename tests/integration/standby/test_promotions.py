@@ -33,6 +33,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(1400
 STREAM_TIME = encode_streams_metadata(5000)
 BUSY, QUIET, STRANDED = "shop-busy", "shop-quiet", "shop-stranded"
 """Topics, and groups of the same names."""
+ORDERS, DEAD_LETTERS = "shop-orders", "shop-orders-dlq"
 History = list[RegionClients]
 
 
@@ -176,6 +177,53 @@ async def test_no_record_loops_or_is_duplicated_after_two_switchovers_and_switch
             generation = (await regions.finish_promotion())["timeline"]
     topics = await regions.primary.world.admin.describe_topics()
     assert {name for name in topics if not name.startswith(("sluice-", "__"))} == {BUSY, QUIET, STRANDED}
+
+
+async def test_after_a_switchover_only_dead_letters_beyond_the_first_waiting_one_wait_again(regions: Regions) -> None:
+    old, new = regions.primary, regions.standby
+    for topic in (ORDERS, DEAD_LETTERS):
+        await old.create_topic(topic)
+    await asyncio.to_thread(write_dead_letters, old.super_user, 6)
+    await apply_group(old)
+    await old.run_command("group", "dismiss", ORDERS, "--through", "0:2", "--yes")
+    chosen = {"from": {"offset": 8}, "to": {"offset": 9}}
+    redrive = {"format": "Connect", "topics": [{"origin": ORDERS}]}
+    spec = {"mode": "Redrive", "source": {"topic": DEAD_LETTERS, "range": chosen}, "redrive": redrive}
+    urgent = await old.world.apply("ReplayJob", "urgent", spec | {"provenance": "Headers"})
+
+    async def is_sent() -> bool:
+        return (await old.world.status(urgent)).get("phase") == "Completed"
+
+    async def is_announced() -> bool:
+        return "would wait again after a promotion" in str(await new.world.status(new.world.cluster))
+
+    await regions.wait(is_sent, "the urgent dead letter is sent")
+    await regions.wait(is_announced, "the standby warns of the urgent dead letter")
+    await regions.wait_for_copy(DEAD_LETTERS)
+    await regions.request_promotion("Switchover")
+    await regions.finish_promotion()
+    assert "may wait again" in " ".join((await new.run_command("standby", "show", CLUSTER)).split())
+
+    await apply_group(new)
+    printed = await new.run_command("group", "redrive", ORDERS, "--yes", "--accept-reordering")
+    assert "/urgent had already sent or given up" in printed
+    assert [read.value for read in await new.read(ORDERS)] == [b"4", b"2", b"3", b"4", b"5"]
+
+
+def write_dead_letters(config: clients.Config, count: int) -> None:
+    """Each dead letter has its own transaction, so number n is at offset 2n, and at another one on the standby."""
+    producer = Producer(config | {"transactional.id": DEAD_LETTERS})
+    producer.init_transactions(PATIENCE)
+    headers = {"__connect.errors.topic": ORDERS, "__connect.errors.partition": "0"}
+    for number in range(count):
+        producer.begin_transaction()
+        producer.produce(DEAD_LETTERS, b"%d" % number, headers=headers)
+        producer.commit_transaction(PATIENCE)
+
+
+async def apply_group(region: Region) -> None:
+    spec = {"topics": [ORDERS], "deadLetters": {"topic": DEAD_LETTERS, "format": "Connect"}}
+    await region.world.apply("ConsumerGroup", ORDERS, spec)
 
 
 async def test_after_a_failover_the_previous_primary_is_closed_and_the_printed_replay_copies_stranded_records(

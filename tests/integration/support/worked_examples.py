@@ -9,6 +9,7 @@ With ``SLUICE_TEST_WRITE_GUIDES=1``, a test that passes also writes the output o
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import re
 import secrets
@@ -26,7 +27,7 @@ import yaml
 from e2e.cluster.embedded import binaries
 from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION
-from sluice.api.objects import key_of
+from sluice.api.objects import Key, key_of
 from tests.integration.support.admission import admission
 from tests.integration.support.billing import EXAMPLE
 from tests.integration.support.replay_world import job_of, pod
@@ -40,6 +41,7 @@ from tests.support.helm import Helm
 from tests.support.kafka import KafkaCluster, start_cluster
 
 NAMESPACE: Final = "shop"
+GROUP = Key("ConsumerGroup", NAMESPACE, "billing")
 PEOPLE: Final = ("on-call", "team-lead")
 """Users of Kubernetes. Both have all permissions, since other tests are about the chart's roles."""
 
@@ -192,3 +194,25 @@ async def _run_workers(here: World, kafka: KafkaCluster, folder: Path) -> None:
                 assert code == 0, summary
                 finished.add(key.name)
         await asyncio.sleep(0.5)
+
+
+def last_line(output: str) -> str:
+    *before, last = output.splitlines(keepends=True)
+    return f"…\n{last}" if before else last
+
+
+def first_paragraph(output: str) -> str:
+    return output.partition("\n\n")[0] + "\n…\n"
+
+
+async def wait_for_status(example: WorkedExample, key: Key, text: str) -> dict[str, Any]:
+    """An object's status, once it contains this text."""
+    status: dict[str, Any] = {}
+
+    async def has_text() -> bool:
+        nonlocal status
+        status = await example.here.status(key)
+        return text in json.dumps(status)
+
+    await eventually(has_text, lambda: f"{text} in {status}", pause=0.5)
+    return status

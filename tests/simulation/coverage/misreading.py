@@ -111,5 +111,7 @@ def _is_valid(kind, spec):
         objects.KINDS[kind].spec.model_validate(spec)
     except ValidationError:
         return False
+    if "deadLettersOf" in spec.get("source", ()):  # the operator has added the topic, which the CRD doesn't allow here
+        spec = _replace(spec, ["source", "topic"], lambda _: None)
     spec_schema = find_spec_schema(kind)
     return not schema.validate(spec_schema, schema.coerce(spec_schema, spec, None, "", []), None)

@@ -250,6 +250,7 @@ _FUNCTIONS = {
     "trim": str.strip,
     "split": str.split,
     "replace": str.replace,
+    "format": lambda text, values: text % tuple(values),
     "substring": _substring,
     "join": lambda items, between="": between.join(items),
     "sum": sum,

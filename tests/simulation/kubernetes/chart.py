@@ -19,12 +19,15 @@ _ROOT = Path(sluice.__file__).parents[2]
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _ADMISSION = re.compile(r"^apiVersion: admissionregistration", re.MULTILINE)
 _RANGE = re.compile(r"^ *\{\{- range list ([^}]*)\}\}\n(.*?)^ *\{\{- end \}\}\n", re.MULTILINE | re.DOTALL)
-_LEFT_OUT = re.compile(r'^ *\{\{- include "sluice\.(labels|namespaceSelector)".*\n', re.MULTILINE)
+_LEFT_OUT = re.compile(
+    r'^ *\{\{- include "sluice\.(labels|commonLabels|annotations|namespaceSelector)".*\n', re.MULTILINE
+)
 _VALUES = {
     'include "sluice.fullname"': "sluice",
     'include "sluice.clusterName"': WEBHOOK_CONFIGURATION,
     'include "sluice.holdsName"': f"{WEBHOOK_CONFIGURATION}-held",
-    ".Release.Namespace": NAMESPACE,
+    'include "sluice.namespace"': NAMESPACE,
+    ".Release.Namespace": NAMESPACE,  # in the charts of earlier releases
     ".Values.webhook.timeoutSeconds": "5",
 }
 

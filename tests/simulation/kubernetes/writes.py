@@ -93,7 +93,9 @@ class ObjectWriter:
             if "resourceVersion" in new.meta:
                 raise ApiError(500, "", "resourceVersion should not be set on objects to be created")
             if self._store.find(new.key):
-                raise ApiError(409, "AlreadyExists", f'{request.kind.resource} "{new.key.name}" already exists')
+                message = f'{request.kind.resource} "{new.key.name}" already exists'
+                details = {"name": new.key.name, "kind": request.kind.resource.partition(".")[0]}
+                raise ApiError(409, "AlreadyExists", message, details=details)
         elif (
             is_same(new.body, old.body)
             and ownership.has_same_paths(new.owners, old.owners)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import socket
 import subprocess
 import sys
@@ -15,7 +14,6 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.browse import credentials
 from sluice.browse.cluster_and_topic_lookup import require_same_kafka
@@ -29,69 +27,8 @@ from sluice.browse.user_secret_access import (
     open_session,
 )
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.kube.errors import ForbiddenError, UnavailableError
-from sluice.manifests.client_config import user_secret
-from sluice.manifests.metadata import encode_secret_data
-
-DEMO = Key("MessagingCluster", "kafka", "demo")
-READ = KafkaNeed(KafkaAction.READ, "orders")
-
-
-class Objects:
-    """Stands for `Kube`. ``forbidden`` has kinds, and names of single objects."""
-
-    def __init__(self, address: str) -> None:
-        self.address = address
-        self.bodies: list[dict[str, Any]] = []
-        self.forbidden: set[str] = set()
-        self.code = 403
-        self.away = False
-        self.reads = 0
-
-    def add(self, kind: str, path: str, cluster: str = "demo", **spec: Any) -> dict[str, Any]:
-        namespace, name = path.split("/")
-        meta = {"namespace": namespace, "name": name, "uid": path, "creationTimestamp": "2026-01-01T00:00:00Z"}
-        spec["clusterRef"] = {"name": cluster, "namespace": "kafka"}
-        self.bodies.append({"apiVersion": API_VERSION, "kind": kind, "metadata": meta, "spec": spec})
-        return self.bodies[-1]
-
-    def add_user(self, name: str, *operations: str, ready: str = "True", owner: str = "", **spec: Any) -> None:
-        acls = [{"resource": "Topic", "name": "orders", "operations": list(operations)}]
-        status = {"secretName": f"{name}-kafka", "conditions": [{"type": "Ready", "status": ready}]}
-        self.add("User", f"shop/{name}", acls=acls, **spec)["status"] = status
-        config = {"bootstrap.servers": self.address}
-        if spec.get("authentication") == "ServiceAccount":
-            config |= {"security.protocol": "SASL_SSL", "sasl.mechanism": "OAUTHBEARER"}
-        data = {"librdkafka.json": json.dumps(config)}
-        self.bodies.append(
-            user_secret(
-                name=f"{name}-kafka", namespace="shop", user=owner or name, cluster="demo", data=data, annotations={}
-            )
-        )
-
-    def write_secret(self, **config: str) -> None:
-        """Replace the configuration of the User that was added last."""
-        text = json.dumps({"bootstrap.servers": self.address} | {k.replace("_", "."): v for k, v in config.items()})
-        self.bodies[-1]["data"] = encode_secret_data({"librdkafka.json": text})
-
-    async def wait_for_reads(self) -> None:
-        """Return when a session has read its Secret again, from beginning to end."""
-        wanted = self.reads + 4
-        while self.reads < wanted:  # noqa: ASYNC110 - each turn of the loop is one reading
-            await asyncio.sleep(0)
-
-    async def list(self, _: str, kind: str, namespace: str | None, labels: Any = None) -> Any:
-        if kind in self.forbidden:
-            raise ForbiddenError(self.code, "Forbidden", kind)
-        return [b for b in self.bodies if b["kind"] == kind and namespace in (None, b["metadata"]["namespace"])]
-
-    async def get(self, version: str, kind: str, namespace: str, name: str) -> Any:
-        self.reads += 1
-        if self.away:
-            raise UnavailableError(0, "Unreachable", "no answer")
-        if name in self.forbidden:
-            raise ForbiddenError(403, "Forbidden", name)
-        return next((b for b in await self.list(version, kind, namespace) if b["metadata"]["name"] == name), None)
+from sluice.kube.errors import ForbiddenError
+from tests.unit.browse.permitted_objects import DEMO, READ, Objects
 
 
 @pytest.fixture
@@ -104,7 +41,7 @@ def listener() -> Iterator[socket.socket]:
 @pytest.fixture
 def kube(listener: socket.socket) -> Any:
     objects = Objects(f"127.0.0.1:{listener.getsockname()[1]}")
-    objects.add("MessagingCluster", "kafka/demo", external={})
+    objects.add("MessagingCluster", "kafka/demo", external={"authentication": {"type": "TLS", "secretName": "own"}})
     return objects
 
 
@@ -215,8 +152,10 @@ async def test_only_ready_users_whose_own_secret_the_person_may_read_are_usable(
     kube.add_user("writer", "Write")
     kube.add_user("elsewhere", "Read", cluster="other")
     kube.forbidden = {"hidden-kafka"}
-    with pytest.raises(NoUserError, match=r"hidden has no Secret that you may read.*new isn't Ready.*Create a User"):
+    with pytest.raises(NoUserError, match=r"hidden has no Secret that you may read.*new isn't Ready") as refusal:
         await identify(kube)
+    assert "If its cluster is restarting, try again" in str(refusal.value)
+    assert "Create a User" not in str(refusal.value)
     kube.add_user("reader", "Read")
     assert await list_usable_users(kube, "shop", DEMO, READ) == [Key("User", "shop", "reader")]
 
@@ -229,7 +168,7 @@ async def test_only_ready_users_whose_own_secret_the_person_may_read_are_usable(
         ("legacy", "credentials that Sluice doesn't know.*--config"),
         ("anonymous", "has no credentials, because it is for listeners without authentication.*--config"),
         ("elsewhere", "belongs to MessagingCluster kafka/other"),
-        ("typo", "User shop/typo doesn't exist"),
+        ("typo", "User shop/typo wasn't found"),
         ("a/b/c", "write NAME or NAMESPACE/NAME"),
     ],
 )
@@ -302,7 +241,7 @@ async def test_a_user_beyond_its_tenants_prefixes_is_the_last_choice(kube: Any, 
 @pytest.mark.parametrize(
     ("forbidden", "said"),
     [
-        (set(), "an external cluster has no pods"),
+        (set(), "external cluster requires a bootstrap address such as SERVICE"),
         ({"MessagingCluster"}, "get the MessagingCluster, .* pods/portforward in namespace kafka"),
     ],
 )

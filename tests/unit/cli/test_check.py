@@ -274,7 +274,14 @@ def test_a_cluster_keeps_the_registry_and_the_namespaces_that_unchanged_objects_
 def test_a_renamed_topic_keeps_its_partitions():
     new = make_manifest("Topic", "renamed", TOPIC | {"topicName": "orders", "partitions": 5})
     code, said = check_change(make_manifest("Topic", "orders", TOPIC), new)
-    assert (code, "Kafka can't remove any" in said) == (1, True)
+    assert (code, "set partitions back to 6: the topic has that many" in said) == (1, True)
+
+
+def test_the_refusal_of_fewer_partitions_begins_with_the_number_to_put_back():
+    old = make_manifest("Topic", "it", TOPIC)
+    new = make_manifest("Topic", "it", TOPIC | {"partitions": 2})
+    assert ": set partitions back to 6: " in check_change(old, new)[1]
+    assert ": set partitions back to 4: " in check_change(old | {"status": {"partitions": 4}}, new)[1]
 
 
 def test_what_only_a_cluster_knows_is_said():
@@ -320,6 +327,49 @@ def test_a_removed_or_renamed_topic_says_what_happens_in_kafka(before, after, wo
         make_manifest("Topic", "orders", TOPIC | before), make_manifest("Topic", "renamed", TOPIC | after)
     )
     assert (code, words in said) == (0, True), said
+
+
+SCRAM_USER = {"clusterRef": {"name": "demo"}, "authentication": "SCRAM-SHA-512", "userName": "orders"}
+GROUP = {"clusterRef": {"name": "demo"}, "topics": ["orders"], "groupId": "orders"}
+DELETE = {"deletionPolicy": "Delete"}
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "loss"),
+    [
+        ("Topic", TOPIC | DELETE | {"topicName": "orders"}, "deletes topic orders with all its records"),
+        ("User", SCRAM_USER, "ends its clients' access"),
+        ("ConsumerGroup", GROUP | DELETE, "deletes group orders with its offsets"),
+        ("ConsumerGroup", GROUP, "discards its status"),
+    ],
+)
+def test_a_rename_warns_of_what_a_late_successor_loses(kind, spec, loss):
+    code, said = check_change(make_manifest(kind, "orders", spec), make_manifest(kind, "renamed", spec))
+    assert (code, f"within 30 seconds afterwards. Otherwise, deleting this object {loss}" in said) == (0, True), said
+
+
+def test_a_renamed_topic_that_is_retained_loses_nothing():
+    spec = TOPIC | {"topicName": "orders"}
+    _, said = check_change(make_manifest("Topic", "orders", spec), make_manifest("Topic", "renamed", spec))
+    assert "takes over orders in Kafka, and the topic keeps its records" in said
+
+
+def test_a_user_that_cannot_get_the_credentials_is_not_said_to_take_over():
+    old = make_manifest("User", "orders", SCRAM_USER)
+    other_kind = make_manifest("User", "renamed", SCRAM_USER | {"authentication": "TLS"})
+    spec = SCRAM_USER | {"clusterRef": {"name": "demo", "namespace": "default"}}
+    elsewhere = make_manifest("User", "renamed", spec, namespace="shop")
+    for new, why in ((other_kind, "its spec.authentication differs"), (elsewhere, "it is in another namespace")):
+        code, said = check_change(old, new)
+        assert (code, f"can't take over from this object, because {why}" in said) == (0, True), said
+
+
+def test_a_replay_with_a_time_to_live_gets_a_warning_even_if_it_is_unchanged():
+    job = make_manifest("ReplayJob", "it", GOOD["ReplayJob"])
+    assert "ttlSecondsAfterFinished" not in check_change(job, job)[1]
+    job = replace_at_path(job, "spec.ttlSecondsAfterFinished", 0)
+    code, said = check_change(job, job)
+    assert (code, "remove spec.ttlSecondsAfterFinished" in said) == (0, True), said
 
 
 def test_a_renamed_topic_is_held_to_its_previous_schema():

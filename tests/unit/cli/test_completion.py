@@ -62,7 +62,7 @@ def offered(line: str) -> list[str]:
         ("help hol", ["hold"]),
         ("replay-", []),
         ("-n shop hold --context eu l", ["list"]),
-        ("group rewind billing --only", ["--only-back"]),
+        ("group rewind billing --only", ["--only-back", "--only-forward"]),
         ("hold list -o ", ["yaml", "json"]),
         ("hold list --output=j", ["json"]),
         ("completion z", ["zsh"]),

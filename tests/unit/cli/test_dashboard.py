@@ -19,11 +19,13 @@ import yaml
 
 from e2e.support.browser import read_dashboard
 from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStatus
+from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.api.replay_target import Target
 from sluice.browse import search_topic_sampling
 from sluice.browse.search import SearchProgress, SearchStep
 from sluice.browse.session import BrowseError, InvalidRangeError, KafkaSession, NoUserError
+from sluice.browse.user_secret_access import NamedUser
 from sluice.cli import dashboard
 from sluice.cli.dashboard import kafka_routes, replay_routes
 from sluice.cli.dashboard.manual import RUNBOOKS, find_advice, find_runbook, read_manual
@@ -31,7 +33,7 @@ from sluice.cli.dashboard.match_times import MatchTimes
 from sluice.cli.dashboard.object_routes import ObjectRoutes, summarise_archive
 from sluice.cli.dashboard.replay_form import CopyForm, build_manifest
 from sluice.cli.dashboard.request_authentication import TOKEN_HEADER
-from sluice.cli.dashboard.requests_and_responses import encode_answer
+from sluice.cli.dashboard.requests_and_responses import encode_answer, reword_for_page
 from sluice.cli.dashboard.server import serve_dashboard
 from sluice.cli.dashboard.sessions import SharedSessions
 from sluice.cli.dashboard.troubleshooting_routes import TroubleRoutes
@@ -188,6 +190,23 @@ def test_the_page_names_no_other_host_and_never_writes_html():
     for file in PAGE.iterdir():
         text = file.read_text().replace("http://www.w3.org/2000/svg", "")
         assert re.findall(r"https?://|innerHTML|outerHTML|insertAdjacentHTML|document\.write", text) == [], file.name
+
+
+def test_only_dead_letters_are_called_waiting_in_a_groups_summary_and_a_disk_says_what_is_used():
+    summary = re.search(r"function summary\(.*?\n}", (PAGE / "group.js").read_text(), re.DOTALL)[0]
+    assert "Oldest unread record" in summary
+    assert "waiting" not in summary
+    assert "${disk.used} of ${disk.size} used" in (PAGE / "overview.js").read_text()
+
+
+@pytest.mark.parametrize(("phase", "records"), [("Completed", 9), ("AwaitingApproval", None), ("Cancelled", None)])
+async def test_the_list_of_replays_counts_what_a_dismissal_has_given_up(ask, objects, phase, records):
+    objects.status = {"phase": phase, "plan": PLAN | {"offsets": 9, "destinations": []}}
+    source = {"deadLettersOf": "billing", "range": {"from": {"at": "Waiting"}}}
+    spec = {"clusterRef": {"name": "demo"}, "mode": "Dismiss", "source": source}
+    await objects.create({"kind": "ReplayJob", "metadata": {"namespace": "shop", "name": "hopeless"}, "spec": spec})
+    (listed,) = json.loads((await ask("/api/replays?namespace=shop"))[1])["replays"]
+    assert (listed["mode"], listed["records"]) == ("Dismiss", records)
 
 
 def test_numbers_that_javascript_would_round_are_sent_as_text():
@@ -475,7 +494,7 @@ async def test_a_target_with_fewer_partitions_is_refused_with_a_remedy_that_the_
     why = explain_refused_target(Target(topic="t"), [0, 1], topic(2), topic(1))
     ready = {"type": "Ready", "status": "False", "reason": "Refused", "lastTransitionTime": "x"}
     objects.status = {"phase": "Refused", "conditions": [ready | {"message": why}]}
-    assert (await ask("/api/plan", COPY))[1].endswith('ByKey ("By key" under Partitions)')
+    assert 'ByKey ("By key" under Partitions).' in (await ask("/api/plan", COPY))[1]
     assert "partitioning: ByKey" in (await ask("/api/manifest", COPY | {"partitioning": "ByKey"}))[1]
 
 
@@ -547,6 +566,23 @@ async def test_a_rewind_to_an_age_starts_at_the_time_that_its_manifest_shows(ask
     for changed in ({"onlyBack": False}, {"group": "other"}, {"topic": ""}):
         assert "press Plan again" in (await ask("/api/rewind/start", form | shown | changed))[1]
     assert len(objects.created) == 1
+
+
+@pytest.mark.parametrize(
+    ("backward", "only_back", "direction"),
+    [(0, False, {"onlyForward"}), (5, False, set()), (0, True, {"onlyBack"})],
+)
+async def test_a_rewind_whose_plan_moves_nothing_back_starts_with_only_forward(
+    ask, objects, backward, only_back, direction
+):
+    moves = {"moved": 1, "backward": backward, "forward": 0 if only_back else 1}
+    objects.status = {"phase": "Planned", "rewind": {"hash": "h", "plannedAt": "2026-01-01T00:00:00Z", **moves}}
+    form = REWIND | {"to": "38", "onlyBack": only_back}
+    form |= json.loads((await ask("/api/rewind/manifest", form))[1])
+    _, plan, _ = await ask("/api/rewind/plan", form)
+    assert ("forward only" in plan) == ("onlyForward" in direction)
+    assert (await ask("/api/rewind/start", form | json.loads(plan).get("amended", {})))[0] == 200
+    assert objects.created[-1]["spec"]["rewind"].keys() & {"onlyBack", "onlyForward"} == direction
 
 
 @pytest.mark.parametrize(
@@ -667,3 +703,29 @@ def test_every_reason_has_advice_and_every_runbook_that_is_named_is_in_the_packa
     assert find_advice("OfALaterRelease")["page"] in read_manual()
     replays = [find_runbook("ReplayJob", "Refused", has_ended=ended) for ended in (True, False)]
     assert {*replays, *(f"runbooks/{name}.md" for name in RUNBOOKS)} <= read_manual().keys()
+
+
+def test_the_page_advises_a_restart_for_a_secret_because_its_menu_has_only_users():
+    advice = reword_for_page("specify its Secret with --user SECRET, and write it as kafka/NAME")
+    assert advice == "specify its Secret with kubectl sluice dashboard --user SECRET, and write it as kafka/NAME"
+    assert reword_for_page(advice) == advice
+
+
+async def test_the_named_user_is_the_default_only_on_its_own_cluster(objects, monkeypatch):
+    used = []
+
+    def refuse(_kube, _namespace, cluster, _need, user):
+        used.append((cluster.name, user))
+        raise KafkaError("no answer")
+
+    monkeypatch.setattr(kafka_routes, "open_session", refuse)
+    for name in ("cloud", "strimzi"):
+        await objects.create({"kind": "MessagingCluster", "metadata": {"namespace": "shop", "name": name}, "spec": {}})
+    named = NamedUser(Key("MessagingCluster", "shop", "strimzi"), "shop/reader")
+    async with serve_dashboard(objects, "shop", socket.create_server(("127.0.0.1", 0)), named) as address:
+        origin, _, token = address.partition("/#token=")
+        async with aiohttp.ClientSession(origin, headers={TOKEN_HEADER: token}) as client:
+            assert (await (await client.get("/api/scope")).json())["clusters"] == ["shop/strimzi", "shop/cloud"]
+            for query in ("cluster=strimzi", "cluster=cloud", "cluster=strimzi&user=other"):
+                await (await client.get(f"/api/topics?namespace=shop&{query}")).read()
+    assert used == [("strimzi", "shop/reader"), ("cloud", None), ("strimzi", "other")]

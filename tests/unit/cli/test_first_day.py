@@ -42,6 +42,23 @@ def test_jobs_that_were_refused_or_found_nothing_leave_status_and_doctor_green(s
     assert (report["phase"], report["entries"][-1]["what"]) == ("Refused", "Refused")
 
 
+def test_dry_runs_that_were_refused_or_wait_are_no_problem_for_status_or_doctor(shop):
+    rewind = {"mode": "Rewind", "rewind": {"group": "biling", "to": {"at": "Earliest"}}}
+    copy = {"source": {"topic": "orders"}, "target": {"topic": "missing"}}
+    shop.apply("ReplayJob", "shop", "refused", {"clusterRef": CLUSTER_REF, "dryRun": True, **rewind})
+    shop.apply("ReplayJob", "shop", "waiting", {"clusterRef": CLUSTER_REF, "dryRun": True, **copy})
+    shop.wait(10)
+
+    status = shop.command("status", "-n", "shop")
+    active, dry_runs = status.stdout.split("Dry runs:")
+    assert status.exit_code == 0
+    assert "ReplayJob" not in active
+    rows = [line.split()[1:4] for line in dry_runs.splitlines() if line.startswith("ReplayJob")]
+    assert rows == [["refused", "False", "Refused"], ["waiting", "False", "TopicNotFound"]]
+    findings = json.loads(shop.command("doctor", THERE, "-o", "json").stdout)["findings"]
+    assert [one for one in findings if one["about"]["namespace"] == "shop"] == []
+
+
 def test_a_wrong_name_is_answered_with_the_right_one(shop):
     for line, advice in (
         ("status -n taem", "namespace taem doesn't exist"),

@@ -25,6 +25,7 @@ class Api:
     def __init__(self, monkeypatch: pytest.MonkeyPatch, reason: str, generation: int = 2) -> None:
         self.now, self.answer_at = 0.0, float("inf")
         self.patch = AsyncMock()
+        self.measured: dict[str, Any] = {}
         self.ready = {"type": "Ready", "status": "False", "reason": reason, "message": CAUSE}
         self.ready |= {"observedGeneration": generation, "lastTransitionTime": THEN}
         monkeypatch.setattr("sluice.cli.kubernetes.open_kubernetes", lambda _: nullcontext(self))
@@ -38,6 +39,7 @@ class Api:
         status: dict[str, Any] = {"conditions": [self.ready]}
         if self.now >= self.answer_at:
             status["lagReport"] = {"request": "r", "time": THEN, "count": 0, "records": 0}
+            status |= self.measured
         metadata = {"namespace": "ns", "name": "g", "uid": "u", "generation": 2, "creationTimestamp": THEN}
         spec = {"clusterRef": {"name": "demo"}, "topics": ["orders"]}
         return {"kind": "ConsumerGroup", "metadata": metadata, "spec": spec, "status": status}
@@ -82,3 +84,36 @@ def test_the_lag_is_unknown_only_where_it_is(records: list[int | None], partitio
     total = None if None in records else sum(filter(None, records))
     report = LagReport(request="r", time=datetime.now(UTC), count=partitions, records=total, partitions=listed)
     assert group_show._describe_lag(report) == text
+
+
+@pytest.mark.parametrize(("asked", "basis"), [("r", "its arrival time, if known"), ("", "its timestamp")])
+def test_an_age_says_whether_the_operator_measured_it_or_it_comes_from_a_timestamp(asked: str, basis: str) -> None:
+    listed = [PartitionLag(topic="orders", partition=0, records=1, seconds=36)]
+    report = LagReport(request=asked, time=datetime.now(UTC), count=1, records=1, partitions=listed)
+    assert group_show._describe_lag(report).endswith(f"the next record in orders-0 is 36s old (by {basis})")
+
+
+@pytest.mark.parametrize(
+    ("measured", "assigned", "has_note", "mentions_streams"),
+    [
+        (["orders"], ["orders"], False, False),
+        (["orders"], ["orders", "refunds"], True, False),
+        (["orders"], [], True, False),
+        (["orders", "g-1-repartition"], ["orders", "g-1-repartition"], False, False),
+        (["orders", "g-1-repartition"], [], True, True),
+    ],
+)
+def test_the_note_on_other_topics_appears_only_if_the_group_may_read_some(
+    measured, assigned, has_note, mentions_streams, monkeypatch, capsys
+):
+    api = Api(monkeypatch, "Progressing")
+    api.answer_at = 0.1
+    partitions = [{"topic": topic, "partition": 0, "end": 0, "records": 0} for topic in measured]
+    members = [{"clientId": "c", "host": "h", "partitions": {topic: "0"}} for topic in assigned]
+    api.measured = {
+        "lagReport": {"request": "r", "time": THEN, "count": len(measured), "records": 0, "partitions": partitions},
+        "membership": {"state": "Stable", "protocol": "classic", "members": members, "time": THEN},
+    }
+    assert group_show.run_show("g", FLAGS) == 0
+    note = " ".join(capsys.readouterr().err.split())
+    assert ("add --user" in note, "Kafka Streams" in note) == (has_note, mentions_streams)

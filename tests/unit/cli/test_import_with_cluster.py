@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +13,7 @@ import yaml
 from typer.testing import CliRunner, Result
 
 from sluice.cli.main import app
-from tests.unit.plan.importing.strimzi_objects import PLAIN, build_kafka, build_object, build_pool, build_user
+from tests.unit.plan.importing.strimzi_objects import PLAIN, READING, build_kafka, build_object, build_pool, build_user
 
 
 def write_files(folder: Path, files: dict[str, Any]) -> None:
@@ -95,6 +98,77 @@ def test_a_directory_that_differs_from_what_is_deployed_is_reported(tmp_path: Pa
     heading, line = result.stderr.partition("would stop a client, unless")[0].splitlines()
     assert (result.exit_code, heading) == (1, "would stop a client:")
     assert name in line
+
+
+UNRELATED = {
+    "grafana/kustomization.yaml": "namespace: monitoring\nresources: [../common, https://example.com/grafana.yaml]",
+    "grafana/dashboard.json": '{"expr": "strimzi_resources{kind=\\"Kafka\\"}"}',
+    "common/monitor.yaml": "selector: {strimzi.io/kind: Kafka}",
+    "mongodb/kustomization.yaml": "helmCharts: [{name: mongodb}]",
+    "shop/templates/deployment.yaml": "kind: Deployment\ntopic: {{ .Values.kafkaTopic }}",
+    "shop/templates/role.yaml": "apiGroups: [kafka.strimzi.io]\nname: {{ .Release.Name }}",
+    "shop/settings.yaml.j2": "user: {{ kafkaUser }}",
+}
+
+
+@pytest.mark.parametrize("flags", [["--with-cluster"], []])
+def test_files_that_have_nothing_to_do_with_kafka_share_one_line_and_are_no_failure(
+    tmp_path: Path, flags: list[str]
+) -> None:
+    write_files(tmp_path, UNRELATED | {"kafka/all.yaml": [build_kafka(), build_pool(), build_user("desk", "tls")]})
+    (tmp_path / "linked").symlink_to(tmp_path / "shop")
+    result = CliRunner().invoke(app, ["import", "main", "--from-strimzi", str(tmp_path), *flags])
+    assert result.exit_code == 0, result.stderr
+    (line,) = [line for line in result.stderr.splitlines() if str(tmp_path) in line]
+    assert line in result.stderr.partition("ignored:")[2]
+    assert line.startswith(f"  {6 if flags else 5} files with no apparent effect on Strimzi's objects: ")
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("prod/kustomization.yaml", "namespace: prod\nresources: [../kafka]"),
+        ("prod/kustomization.yaml", "namePrefix: prod-\nbases: [../kafka/all.yaml]"),
+        ("prod/kustomization.yaml", "patches: [{target: {kind: KafkaUser}, patch: '[]'}]"),
+        ("prod/kustomization.yaml", "resources: [https://example.com/kafka-users]"),
+        ("prod/kustomization.yaml", "helmCharts: [{name: strimzi-users}]"),
+        ("prod/kustomization.yaml", "resources: ["),
+        ("chart/objects.yaml", "apiVersion: kafka.strimzi.io/v1\nkind: {{ .kind }}\nspec: {{ .spec }}"),
+    ],
+)
+def test_a_file_that_may_reach_strimzis_objects_keeps_its_own_line(tmp_path: Path, name: str, content: str) -> None:
+    write_files(tmp_path, UNRELATED | {"kafka/all.yaml": [build_kafka(), build_pool()], name: content})
+    result = convert(tmp_path)
+    heading, line = result.stderr.partition("would stop a client, unless")[0].splitlines()
+    assert (result.exit_code, heading) == (1, "would stop a client:")
+    assert name in line
+
+
+def test_a_second_import_after_the_pause_writes_the_same_files(tmp_path: Path) -> None:
+    names = [f"team-{letter}" for letter in "abcdefgh"]
+    files = {f"{name}/user.yaml": [build_user(name, "scram-sha-512", authorization=READING)] for name in names}
+    files |= {f"{name}/topic.yaml": [build_object("KafkaTopic", name, {}, namespace=name)] for name in names}
+    kafka = build_kafka(authorization={"type": "simple", "superUsers": [f"CN={name}-admin" for name in names]})
+    kafka["metadata"]["namespace"] = "streams"
+    written = []
+    # Each process orders its sets differently.
+    for seed in ("1", "2"):
+        write_files(tmp_path / "old", files | {"kafka.yaml": [kafka, build_pool()]})
+        command = [Path(sys.executable).with_name("kubectl-sluice"), "import", "main", "--with-cluster"]
+        command += ["--from-strimzi", tmp_path / "old", "--to", tmp_path / seed]
+        subprocess.run(command, env=os.environ | {"PYTHONHASHSEED": seed}, capture_output=True, check=False)
+        written.append({file.name: file.read_bytes() for file in (tmp_path / seed).iterdir()})
+        kafka["metadata"]["annotations"] = {"strimzi.io/pause-reconciliation": "true"}
+    assert len(written[0]) == 3
+    assert written[0] == written[1]
+
+
+@pytest.mark.parametrize(("flags", "exit_code"), [(["--with-cluster"], 1), ([], 0)])
+def test_a_user_that_strimzi_rejects_is_reported(tmp_path: Path, flags: list[str], exit_code: int) -> None:
+    write_files(tmp_path, {"all.yaml": [build_kafka(), build_pool(), build_user("desk", "tls", authorization=READING)]})
+    result = CliRunner().invoke(app, ["import", "main", "--from-strimzi", str(tmp_path), *flags])
+    assert result.exit_code == exit_code
+    assert "KafkaUser desk: Strimzi rejects" in result.stderr
 
 
 def test_strimzis_default_replicas_do_not_contradict_the_clusters_own_minimum(tmp_path: Path) -> None:

@@ -79,7 +79,7 @@ async def test_a_team_that_may_not_read_the_cluster_learns_whether_its_paused_us
         await reconcile_user(world)
 
     monkeypatch.setattr(user_rotate_and_revoke, "annotate_resource", annotate)
-    monkeypatch.setattr(user_rotate_and_revoke, "_cluster", AsyncMock(return_value=None))
+    monkeypatch.setattr(user_rotate_and_revoke, "read_user_cluster", AsyncMock(return_value=None))
     kube = world.context.kube
     assert await request_new_keys(kube, parse(world.get(USER_KEY)), "", 60, revoke=True) == code
     assert told in "".join(capsys.readouterr())

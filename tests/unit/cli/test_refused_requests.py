@@ -21,7 +21,7 @@ def answer(code: int, message: str, reason: str = "", **details: Any) -> str:
 def test_a_name_that_is_taken_comes_with_the_ways_to_run_a_replay_again(monkeypatch) -> None:
     monkeypatch.setattr("sluice.cli.replay.flag_names.list_command_flags", lambda: {"--run-id"})
     told = answer(409, 'replayjobs.sluice.dev "again" already exists', "AlreadyExists", kind="replayjobs", name="again")
-    assert told.startswith("ReplayJob again already exists: choose another name, or delete it first")
+    assert told.startswith("ReplayJob again already exists: to see its state, run kubectl sluice replay watch again")
     assert "(kubectl delete replayjob.sluice.dev again -n shop)" in told
     assert "spec.runId (--run-id)" in told
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -70,6 +71,7 @@ async def test_the_topic_comes_back_with_its_labels_and_without_the_marks_of_the
     labels = {"team": "shop", "app.kubernetes.io/instance": "shop", "applyset.kubernetes.io/part-of": "applyset-1"}
     world.merge(key, {"metadata": {"labels": labels, "annotations": marks}})
     world.delete(key)
+    world.now += timedelta(minutes=10)  # the grace period of an object that Argo CD tracks is over
     await settle_all(world)
     assert await restore(output="yaml") == 0
     printed = yaml.safe_load(capsys.readouterr().out)["metadata"]

@@ -169,6 +169,12 @@ EXAMPLES = {
     "string(value.at)": [Migrates({"at": 10**9 + 7}, "1970-01-01T00:00:01.000000007+00:00", NANOS)],
     "enumName(value.status)": [Migrates({"status": "PAID"}, "PAID", STATUS)],
     "value.n * 1.2": [Migrates({"n": 2}, 2.4)],
+    'headers[?"error"].orValue("").contains("Timeout")': [
+        Selects({}, True, headers=(("error", b"java.net.SocketTimeoutException: no answer"),)),
+        Selects({}, False, headers=(("error", b"connection refused"),)),
+        Selects({}, False, headers=(("note", b"Timeout"),)),
+        Selects({"error": "Timeout"}, False),
+    ],
     # Migrations
     "{'id': value.id, 'total': value.cents / 100.0}": [
         Migrates(PAYMENT, {"id": 7, "total": 19.99}, CENTS, TOTAL),
@@ -205,4 +211,16 @@ EXAMPLES = {
         Migrates(PAYMENT, {"id": 7, "total": Decimal("19.00")}, CENTS, EXACT_TOTAL, AS_TOTAL)
     ],
     "{'shop.Deleted': {'id': value.id}}": [Migrates({"id": 7}, ("shop.Deleted", {"id": 7}), JSON, EVENTS)],
+    **{
+        f'headers[?"{name}"].orValue("").{test}("REASON")': [
+            Selects({}, True, headers=((name, matching),)),
+            Selects({}, False, headers=((name, b"shop.Other"),)),
+            Selects({}, False),
+        ]
+        for name, test, matching in (
+            ("x-exception-stacktrace", "contains", b"a.Wrapper\nCaused by: REASON: no"),
+            ("__streams.errors.exception", "startsWith", b"REASON: no"),
+            ("sluice-dead-letter-reason", "contains", b"it is invalid: REASON"),
+        )
+    },
 }

@@ -78,6 +78,9 @@ SHOWN_WITH_KAFKA: Final = {
     "sluice_consumer_group_error_budget_burn_rate": (
         "tests/integration/group/test_groups.py::test_a_group_that_lags_burns_its_error_budget"
     ),
+    "sluice_consumer_group_error_budget_left_ratio": (
+        "tests/integration/group/test_groups.py::test_a_group_that_lags_burns_its_error_budget"
+    ),
     "sluice_consumer_group_lag_records": _LAG,
     "sluice_consumer_group_lag_seconds": _LAG,
     "sluice_disk_free_bytes": _NODES,
@@ -111,6 +114,7 @@ NOT_FROM_KAFKA: Final = {
     "sluice_last_successful_reconcile_timestamp_seconds",
     "sluice_leader",
     "sluice_object_condition_failing",
+    "sluice_object_info",
     "sluice_object_ready",
     "sluice_queue_depth",
     "sluice_reconciles_total",

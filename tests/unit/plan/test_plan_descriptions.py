@@ -134,17 +134,24 @@ REPLAYS = [
 ]
 
 
+def with_readable_gaps(plan: ReplayPlan) -> ReplayPlan:
+    """Turn each different sample text in the gaps into different numbers."""
+    gaps = {str(len(key)): str(len(text)) for key, text in (plan.gaps or {}).items()}
+    return plan.model_copy(update={"gaps": gaps})
+
+
 def test_each_field_in_the_hash_of_a_copy_or_a_redrive_is_described() -> None:
     check_fields(
         REPLAYS,
         lambda replay: with_plan_hash(replay.spec, replay.plan).hash,
-        lambda replay: describe_copy_or_redrive(replay.spec, replay.plan),
+        lambda replay: describe_copy_or_redrive(replay.spec, with_readable_gaps(replay.plan)),
         among_them={
             ".spec.select.key.exact[]",
             ".spec.select.value.cel",
             ".spec.headers.rename[key]",
             ".spec.target_.migrations[].cel",
             ".spec.redrive_.max_replays",
+            ".plan.gaps[]",
             ".plan.partitions[].to_time",
             ".plan.topics[].schema_map[].to_guid",
         },
@@ -308,7 +315,7 @@ def test_a_field_that_is_hashed_but_not_described_is_found() -> None:
         check_fields(
             [plan_copy()],
             lambda replay: str(replay.spec.backoff_limit),
-            lambda replay: describe_copy_or_redrive(replay.spec, replay.plan),
+            lambda replay: describe_copy_or_redrive(replay.spec, with_readable_gaps(replay.plan)),
             among_them=set(),
         )
 

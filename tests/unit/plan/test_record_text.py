@@ -30,6 +30,7 @@ NOT_OUT_OF_RECORDS = {
     "ReplayJobStatus": {"sourceTopic", "traceId"},
     "ReplayOutage": {"reason"},
     "ReplayPlan": {
+        "gaps",
         "hash",
         "sourceTopicId",
         "targetTopicId",

@@ -18,6 +18,7 @@ from sluice.plan.replay.planning.duplicate_warnings import SharedOffsets
 from sluice.plan.replay.planning.frozen_plan import empty_plan
 from sluice.plan.replay.planning.plan_input import Incarnation, OpenTransaction
 from sluice.plan.replay.planning.schema_conversion import ChangeVerdict, SchemaDifference
+from sluice.plan.replay.rewind.active_clients import describe_other_clients
 from sluice.plan.stored_warnings import add_warnings, read_warnings, translate_released_warning, with_warnings
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, Weight, warning_sentence
 
@@ -48,6 +49,7 @@ SAMPLES = {
     "Sequence[Incarnation]": [Incarnation("id", {0: (0, 1000)})],
     "Sequence[OpenTransaction]": [OpenTransaction(0, 77, 900, 0)],
     "SharedOffsets": SharedOffsets("shop/first", "orders", "by noon", copied=5),
+    "ActiveClients": describe_other_clients("billing", [PLACE]),
     "Snapshot": Snapshot("nightly", "billing", "2026-11-24T10:00:00Z", {}, {}),
 }
 """A value for each type that a sentence takes."""

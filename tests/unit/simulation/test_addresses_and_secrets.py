@@ -239,6 +239,20 @@ def test_a_service_that_strimzi_takes_back_is_neither_changed_nor_deleted():
         assert copy_objects(simulation, [SERVICE]) == taken
 
 
+@pytest.mark.parametrize("others", [[], [{"name": "listed-in-advance"}]], ids=["alone", "second"])
+def test_a_name_that_strimzi_takes_back_is_a_conflict_even_if_the_confirmation_is_reverted_too(others):
+    with one_broker_story() as simulation:
+        create_cluster(simulation)
+        confirm(simulation)
+        wait_until(simulation, lambda: simulation.get(SERVICE))
+        simulation.edit(CLUSTER, {"bootstrapServices": [*others, {"name": NAME}]})
+        marks = {"strimzi.io/cluster": "my-cluster", "app.kubernetes.io/managed-by": "strimzi-cluster-operator"}
+        simulation.kubernetes.merge(*SERVICE, {"metadata": {"labels": marks}})
+        simulation.wait(70)
+        assert read_condition(simulation)["reason"] == "Conflict"
+        assert f"Strimzi has taken Service {NAME} back" in read_condition(simulation)["message"]
+
+
 def test_the_name_of_a_listeners_own_service_is_reported():
     with one_broker_story() as simulation:
         create_cluster(simulation, bootstrapServices=[{"name": "demo-tls-bootstrap"}])

@@ -118,7 +118,7 @@ def test_a_redrive_that_continued_after_it_was_deleted_isnt_taken_to_have_stoppe
     result = team.run("redrive", "--accept-reordering")
     assert result.exit_code == 1
     assert "ReplayJob shop/twice may have copied" in result.output
-    assert "kubectl sluice group dismiss orders --through" in result.output
+    assert "kubectl sluice group dismiss orders --only" in result.output
     assert "--from" not in result.output.splitlines()[-1]
 
 

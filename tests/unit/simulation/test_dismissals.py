@@ -1,10 +1,8 @@
 """``group dismiss``: dead letters that are given up no longer wait, and nothing is sent or deleted."""
 
-import json
-
 import pytest
 
-from sluice.api.objects import Key, parse
+from sluice.api.objects import parse
 from sluice.cli import group_dismiss
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.plan.replay.description.replay import describe_replay
@@ -14,8 +12,8 @@ from tests.simulation.subjects.contracts.model import list_records
 from tests.simulation.subjects.letters.mornings import Team
 from tests.simulation.subjects.replays.episodes import apply_topic, run_replay
 from tests.simulation.subjects.replays.workers import ReplayWorkers
+from tests.unit.simulation.dismissals import JOB, count_waiting, list_facts
 
-JOB = Key("ReplayJob", "shop", "hopeless")
 ALL_WAITING = {"mode": "Dismiss", "source": {"deadLettersOf": "orders", "range": {"from": {"at": "Waiting"}}}}
 
 
@@ -33,19 +31,6 @@ def team(simulation):
     made.fail(6)
     simulation.wait(20)
     return made
-
-
-def count_waiting(simulation):
-    simulation.wait(20)
-    families = simulation.operator.parts.metrics.registry.collect()
-    samples = [sample for family in families for sample in family.samples]
-    (count,) = (sample.value for sample in samples if sample.name == "sluice_consumer_group_dead_letters")
-    return count
-
-
-def list_facts(simulation):
-    entries = [json.loads(record.value) for _, record in list_records(simulation.kafka, "sluice-replay-audit")]
-    return list({entry["id"]: entry for entry in entries if entry["job"] == "shop/hopeless"}.values())
 
 
 def test_dead_letters_that_were_given_up_no_longer_wait_and_are_still_there(simulation, team):
@@ -229,6 +214,7 @@ def test_the_operator_may_die_after_any_write_of_a_dismissal(simulation, team):
 
 
 def test_another_range_or_topic_has_another_hash_and_another_description(simulation, team):
+    apply_topic(simulation, "orders", {"partitions": 2, "replayPolicy": {"approvals": 1}})
     seen = set()
     for number in range(3):
         if number == 2:
@@ -236,8 +222,10 @@ def test_another_range_or_topic_has_another_hash_and_another_description(simulat
             simulation.kafka.create_topic(team.letters, 2)
             team.fail(6)
         team.fail(1)
-        attempt = simulation.workers.create(f"look-{number}", ALL_WAITING | {"dryRun": True})
+        attempt = simulation.workers.create(f"look-{number}", ALL_WAITING)
         simulation.wait(5)
+        assert attempt.phase == "AwaitingApproval"
         description = describe_replay(parse(simulation.get(attempt.key)))
         seen |= {description.plan_hash, (description.facts, description.table)}
+        assert simulation.workers.remove(attempt)
     assert len(seen) == 6

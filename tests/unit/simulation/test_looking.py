@@ -1,6 +1,7 @@
 """Stories of a person who looks at Kafka; the subjects' checks judge each command."""
 
 import json
+import shlex
 import zlib
 
 import pytest
@@ -45,6 +46,23 @@ def test_a_search_says_how_often_its_expression_compared_different_types():
         )
         assert (limited["matches"], limited["typeMismatches"], limited["firstTypeMismatch"]) == (1, 2, example)
         assert "different types" not in simulation.command(*search, "string(value.id) == '17'").stderr
+
+
+def test_a_text_that_is_only_in_a_header_leads_to_the_expression_that_finds_it():
+    texts = ("UnknownArticle", "'lamp'", 'a "b" \\ $c', "größe")
+    with story("looking", 1) as simulation:
+        simulation.kafka.create_topic("letters", 1, {}, replicas=1)
+        simulation.kafka.produce("letters", 0, NewRecord(b"k", b"not JSON"))
+        for text in texts:
+            headers = (("x-exception", f"failed: {text}!".encode()),)
+            simulation.kafka.produce("letters", 0, NewRecord(b"k", b"not JSON", headers))
+        search = "topic", "search", "letters", "-n", "shop", "--count", "-o", "json"
+        for text in texts:
+            notes = simulation.command(*search, "--text", text).stderr.splitlines()
+            (hint,) = [note for note in notes if "--text searches only values" in note]
+            advised = shlex.split(hint.partition(" use ")[2])
+            found = simulation.command(*search, *advised)
+            assert (found.exit_code, json.loads(found.stdout)["matches"]) == (0, 1)
 
 
 def test_a_search_finds_a_protobuf_enum_by_its_name():

@@ -14,6 +14,8 @@ NEED_A_NAME = {
     "standby failover": "promotes",
     "node delete-stray": "deletes",
 }
+CLUSTER_OF_USER = {"status", "dashboard"}
+"""These commands show all clusters, and have to choose one only for the Secret in ``--user``."""
 EXAMPLES = {"position": "orders/0:1", "to": "Earliest"}
 """Values of the required parameters for which any word won't do."""
 
@@ -64,10 +66,12 @@ def test_only_commands_that_promote_or_delete_require_the_clusters_name():
 def test_no_command_guesses_between_two_clusters_and_each_says_how_to_choose(shop):
     shop.apply("MessagingCluster", "billing", "one", shop.cluster.spec, annotations={"sluice.dev/paused": "true"})
     shop.apply("MessagingCluster", "billing", "two", shop.cluster.spec, annotations={"sluice.dev/paused": "true"})
+    shop.kubernetes.put({"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": "billing", "name": "reader"}})
     wrong = {}
     for words in WITH_CLUSTER.keys() - NEED_A_NAME.keys():
         command = WITH_CLUSTER[words]
-        result = shop.command(*words.split(), *fill_in_required(command), "-n", "billing")
+        user = ["--user", "reader"] if words in CLUSTER_OF_USER else []
+        result = shop.command(*words.split(), *fill_in_required(command), *user, "-n", "billing")
         has_flag = find_cluster_parameter(command).param_type_name == "option"
         lists_both = "billing/one" in result.stderr and "billing/two" in result.stderr
         if result.exit_code == 0 or not lists_both or ("--cluster" in result.stderr) != has_flag:

@@ -98,7 +98,7 @@ def test_the_refusal_of_more_partitions_names_the_groups_that_read_the_topic():
         simulation.topics.produce(name=CUSTOMERS, age="now", keys=True)
         simulation.topics.grow(name=CUSTOMERS, partitions=3)
         message = simulation.get_condition(to_topic_key(CUSTOMERS))["message"]
-        assert "of a new partition (ConsumerGroup billing/shipping reads this topic)." in message
+        assert "of a new partition (ConsumerGroup billing/shipping reads this topic)" in message
 
 
 def test_offsets_that_expire_again_before_the_next_scan_are_reported_again():

@@ -65,7 +65,7 @@ def test_group_show_names_the_trial_that_took_the_dead_letters_after_it_is_delet
         make_shop(simulation, "orders", "orders")
         assert run_and_delete_trial(simulation) == "Completed"
         shown = simulation.command("group", "show", "billing", "-n", "shop").stdout
-        assert "0 records are waiting in letters\nRedriven by:   ReplayJob shop/trial, which sent 2 records to" in shown
+        assert "0 records are waiting in letters\nHandled by:    ReplayJob shop/trial, which sent 2 records to" in shown
 
 
 def test_a_group_names_the_redrive_that_skipped_unroutable_dead_letters_although_it_is_deleted():

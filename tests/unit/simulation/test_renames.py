@@ -60,6 +60,12 @@ def test_a_stranger_gets_the_name_but_not_the_credentials(external, stranger):
     external.users.leave_name_to_stranger(stranger=stranger, pace="two commits")
 
 
+@pytest.mark.parametrize("owner", ["a User", "Strimzi", "somebody else"])
+def test_a_user_gets_the_name_of_a_secret_seconds_after_it_is_free(external, owner):
+    external.users.wait_for_secret_name(owner=owner, waited=400)
+    assert any("belongs to Strimzi" in notice.text for notice in external.notices) == (owner == "Strimzi")
+
+
 def test_an_open_listener_stays_open_whether_it_gets_the_new_name_early_or_late(own):
     own.users.rename_user_of_listener(is_early=True, death=None)
     own.users.rename_user_of_listener(is_early=False, death=3)

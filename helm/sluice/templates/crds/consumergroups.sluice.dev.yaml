@@ -305,7 +305,7 @@ spec:
                     minimum: 0
                     type: integer
                     description: Highest allowed number of waiting dead letters. A dead letter is waiting if it is in the
-                      topic, no Redrive has read it, and it wasn't given up.
+                      topic, no Redrive has selected it, and it wasn't given up.
                     format: int64
                   maxSeconds:
                     minimum: 0
@@ -608,6 +608,10 @@ spec:
                       description: The time since which records have been waiting in the partition.
                       format: date-time
                       type: string
+                    memberBusy:
+                      type: boolean
+                      description: True if the partition's member has committed an offset in another partition in the last
+                        five minutes. It may not have reached this partition yet, so Sluice doesn't look for a record to skip.
                   required:
                   - topic
                   - partition
@@ -751,6 +755,18 @@ spec:
                       format: int64
                     type: object
                     description: For each partition, the offset before which no dead letter is waiting.
+                  redrivenRanges:
+                    additionalProperties:
+                      type: string
+                    type: object
+                    description: For each partition, later offsets whose dead letters aren't waiting either, such as `3-5,9`.
+                  unlistedPartitions:
+                    items:
+                      type: integer
+                      format: int64
+                    type: array
+                    description: Partitions that are missing from `redrivenRanges`, because the topic has more than 10,000
+                      such ranges. The number of waiting dead letters is still correct.
                   redrivenBy:
                     items:
                       type: string
@@ -819,6 +835,24 @@ spec:
                         description: Number of waiting dead letters that arrived in the last hour.
                         type: integer
                         format: int64
+                      reasonCounts:
+                        items:
+                          description: A failure reason, and how many waiting dead letters have it.
+                          properties:
+                            reason:
+                              description: The failure reason in the dead letters' headers.
+                              type: string
+                            records:
+                              description: Number of waiting dead letters with this reason.
+                              type: integer
+                              format: int64
+                          required:
+                          - reason
+                          - records
+                          type: object
+                        type: array
+                        description: The five most frequent failure reasons. Present only if Sluice has read every waiting
+                          dead letter.
                     required:
                     - request
                     - records
@@ -887,4 +921,12 @@ spec:
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+    - name: Stuck
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Stuck")].status
+      description: True while the group is stuck in a partition
+    - name: Dead-Letters
+      type: string
+      jsonPath: .status.conditions[?(@.type=="DeadLettersWithinLimit")].reason
+      description: Whether the waiting dead letters are within their limits
 {{- end }}

@@ -357,6 +357,11 @@ spec:
                 format: date-time
                 type: string
                 description: When Sluice paused Kafka's retention for the topic.
+              settingsResetAt:
+                format: date-time
+                type: string
+                description: When Sluice first found that someone had changed the settings that keep the records. If this
+                  is set, records may be lost.
               groups:
                 type: integer
                 description: Number of consumer groups whose offsets are saved.

@@ -1755,7 +1755,8 @@ spec:
                   - message: 'a NodePort listener needs advertisedHost: the name or address at which clients reach the Kubernetes
                       nodes'
                     rule: self.type != 'NodePort' || has(self.advertisedHost)
-                  - message: 'clients reach a ClusterIP listener through the names of its Services: remove advertisedHost'
+                  - message: 'clients reach a ClusterIP listener through the names of its Services: remove advertisedHost,
+                      or set type NodePort, which also works through kubectl port-forward'
                     rule: self.type != 'ClusterIP' || !has(self.advertisedHost)
                   - message: 'authentication: OIDC and the oidc field must be used together: set both, or remove both'
                     rule: (self.authentication == 'OIDC') == has(self.oidc)
@@ -4679,6 +4680,21 @@ spec:
                         description: Why Sluice rejected the replacement request that the `request` field shows.
                     type: object
                 type: object
+              firstExpiry:
+                description: The certificate that expires first, among the cluster's CAs, its nodes' certificates and the
+                  certificates that you provide for listeners. Also set without `spec.keys`.
+                properties:
+                  certificate:
+                    description: Which certificate it is, in words.
+                    type: string
+                  expires:
+                    description: When the certificate expires, unless it is renewed before then.
+                    format: date-time
+                    type: string
+                required:
+                - certificate
+                - expires
+                type: object
               restore:
                 description: Status of the restore from an archive (`spec.restoreFrom`).
                 properties:
@@ -5302,15 +5318,15 @@ spec:
               finalize:
                 type: string
                 description: Last value of the annotation `sluice.dev/upgrade-finalize` that Sluice has seen. To raise feature
-                  levels again, set another value.
+                  levels again, set another value with `kubectl annotate --field-manager=sluice-cli`.
               roll:
                 type: string
                 description: Last value of the annotation `sluice.dev/roll` that Sluice has seen. To restart nodes again,
-                  set another value.
+                  set another value with `kubectl annotate --field-manager=sluice-cli`.
               rebalance:
                 type: string
                 description: Last value of the annotation `sluice.dev/rebalance` that Sluice has seen. To rebalance again,
-                  set another value.
+                  set another value with `kubectl annotate --field-manager=sluice-cli`.
               rebalanceAdvice:
                 description: Set while a rebalance would make the load of the brokers clearly more even. Sluice never starts
                   a rebalance automatically.

@@ -622,7 +622,7 @@ spec:
                 type: object
               verification:
                 description: The last full scan of the topic's records. To start a scan, run `kubectl sluice topic verify`,
-                  or set the `sluice.dev/verify` annotation to a new value.
+                  or set the `sluice.dev/verify` annotation to a new value with `kubectl annotate --field-manager=sluice-cli`.
                 properties:
                   request:
                     type: string
@@ -1085,9 +1085,12 @@ spec:
             Sluice'
         - rule: '!has(self.spec.partitions) || (has(oldSelf.spec.partitions) && self.spec.partitions >= oldSelf.spec.partitions)
             || (has(self.status) && has(self.status.partitions) ? self.spec.partitions >= self.status.partitions : !has(oldSelf.spec.partitions))'
-          message: 'partitions can''t be lower than the topic''s current number, because Kafka can''t remove partitions: create
-            another topic, and copy the records with a ReplayJob'
+          message: partitions can't be lower than the topic's current number, because Kafka can't remove partitions. If you
+            need fewer, create another topic, and copy the records with a ReplayJob
           fieldPath: .spec.partitions
+          messageExpression: '"set partitions back to %d: partitions can''t be lower than the topic''s current number, because
+            Kafka can''t remove partitions. If you need fewer, create another topic, and copy the records with a ReplayJob".format([has(self.status)
+            && has(self.status.partitions) ? self.status.partitions : oldSelf.spec.partitions])'
     subresources:
       status: {}
     additionalPrinterColumns:

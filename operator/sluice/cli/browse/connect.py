@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING
 import typer
 
 from sluice.browse.client_config import TOKEN_MECHANISMS, parse_connection
-from sluice.browse.route import find_direct_obstacle, open_route
+from sluice.browse.route import find_direct_obstacle, is_inside_kubernetes, open_route
 from sluice.browse.session import BrowseError, InvalidRangeError, KafkaSession
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.text_files import decode_text
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.settings import ConnectionSettings
-from sluice.plan.browse.broker_pods import parse_inside_listener
+from sluice.plan.browse.broker_pods import is_address_of, parse_inside_listener
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
 
 if TYPE_CHECKING:
@@ -93,7 +93,8 @@ async def _connect_by_kubernetes(
         need = KafkaNeed(action, place.name if place else None)
         session = await stack.enter_async_context(open_session(kube, namespace, cluster, need, flags.user))
         if flags.user is None:
-            typer.echo(f"connecting as {session.identity} (use --user to choose another)", err=True)
+            choice = "" if session.user is None else " (use --user to choose another)"
+            typer.echo(f"connecting as {session.identity}{choice}", err=True)
     return Connected(kube, namespace, session, place, place.name if place else "")
 
 
@@ -103,7 +104,7 @@ async def open_config_session(
 ) -> AsyncIterator[KafkaSession]:
     """A session with the credentials in a file of librdkafka's configuration.
 
-    Kubernetes is asked only for a port-forward: to ``cluster``, or to the one whose inside address leads nowhere.
+    Kubernetes is asked only for a port-forward: to ``cluster``, or to an inside address that leads nowhere.
 
     Raises:
         BrowseError: the file can't be used, or the brokers can't be reached.
@@ -122,11 +123,12 @@ async def open_config_session(
             raise BrowseError(f"{path} can't be used: {error}") from error
         session = KafkaSession(settings, f"the user in {path}", cluster)
         try:
-            if (routed := cluster or await _find_unreachable_cluster(settings)) is not None:
+            if cluster is not None or await _needs_port_forward(settings):
                 from sluice.browse.cluster_and_topic_lookup import require_same_kafka
                 from sluice.cli.kubernetes import open_kubernetes
 
                 kube = await stack.enter_async_context(open_kubernetes(context))
+                routed = cluster or await _find_own_cluster(kube, settings)
                 session.settings = await stack.enter_async_context(open_route(kube, routed, settings))
             stack.push_async_callback(session.close)
             if cluster is not None:
@@ -136,16 +138,30 @@ async def open_config_session(
         yield session
 
 
-async def _find_unreachable_cluster(settings: ConnectionSettings) -> Key | None:
-    """The cluster that an inside address names, if it has no route from here. A pod needs no other way."""
-    inside = parse_inside_listener(settings.bootstrap_servers)
+async def _needs_port_forward(settings: ConnectionSettings) -> bool:
+    """Whether the address is inside Kubernetes and has no route from here. A pod needs no other way."""
     in_pod = "KUBERNETES_SERVICE_HOST" in os.environ and "KUBECONFIG" not in os.environ
-    if inside is None or in_pod or (obstacle := await find_direct_obstacle(settings)) is None:
-        return None
-    from sluice.api.objects import Key
-
+    if not is_inside_kubernetes(settings) or in_pod or (obstacle := await find_direct_obstacle(settings)) is None:
+        return False
     typer.echo(f"the brokers can't be reached directly ({obstacle}), so the command tries a port-forward", err=True)
-    return Key("MessagingCluster", inside.namespace, inside.cluster)
+    return True
+
+
+async def _find_own_cluster(kube: Kube, settings: ConnectionSettings) -> Key | None:
+    """The cluster that Sluice runs at this address; None if there is none, or the person may not read it."""
+    from sluice.api.base import API_VERSION
+    from sluice.api.objects import Key
+    from sluice.kube.errors import ForbiddenError
+
+    inside = parse_inside_listener(settings.bootstrap_servers)
+    if inside is None:
+        return None
+    cluster = Key("MessagingCluster", inside.namespace, inside.cluster)
+    try:
+        body = await kube.get(API_VERSION, *cluster)
+    except ForbiddenError:
+        return None
+    return cluster if body is not None and is_address_of(body, settings.bootstrap_servers) else None
 
 
 def _read_text(path: Path | str) -> str:

@@ -7,8 +7,18 @@ from urllib.parse import quote, unquote
 
 import typer
 
-from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName, Watch
+from sluice.cli.browse.options import (
+    AccessFlags,
+    AsUser,
+    ClusterOfUser,
+    ConfigFile,
+    OfCluster,
+    TopicName,
+    Watch,
+    require_user_for_cluster,
+)
 from sluice.cli.options import Context, Everywhere, ManifestFormat, Namespace, Output, add_commands
+from sluice.cli.usage_errors_and_suggestions import fail
 
 
 def _keep_whole(text: str) -> str:
@@ -48,6 +58,8 @@ def status(
         typer.Option("--output", "-o", help="Print the objects in a machine-readable format, as kubectl get does."),
     ] = None,
     watch: Watch = False,
+    user: AsUser = None,
+    cluster: ClusterOfUser = None,
     namespace: Namespace = None,
     everywhere: Everywhere = False,
     context: Context = None,
@@ -59,7 +71,11 @@ def status(
     """
     from sluice.cli.status import run_status
 
-    raise typer.Exit(run_status(namespace, everywhere, context, output and output.value, watch=watch))
+    require_user_for_cluster(user, cluster)
+    if user is not None and output is not None:
+        fail("--output prints only the Kubernetes objects, which need no Kafka credentials: leave out --user", 2)
+    code = run_status(namespace, everywhere, context, output and output.value, watch=watch, user=user, cluster=cluster)
+    raise typer.Exit(code)
 
 
 def list_topics(

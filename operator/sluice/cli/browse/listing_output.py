@@ -13,7 +13,7 @@ from sluice.cli.printing import format_fields, format_table, join_sections
 from sluice.plan.browse.group_views import GroupListing, GroupRow, TopicLag
 from sluice.plan.browse.object_views import ObjectSummary
 from sluice.plan.browse.topic_views import TopicDetails, TopicListing, TopicRow
-from sluice.plan.text import format_bytes, format_count
+from sluice.plan.text import format_bytes, format_count, join_some
 from sluice.plan.times import format_duration
 
 
@@ -25,15 +25,23 @@ def run_topic_list(flags: AccessFlags, output: str | None, *, watch: bool, inter
         shown = tuple(row for row in listing.topics if internal or not row.internal)
         return replace(listing, topics=shown, notes=listing.notes + _note_hidden(len(listing.topics), shown, "topic"))
 
-    def draw(listing: TopicListing) -> str:
-        rows = (
-            (t.name, t.partitions, t.replicas, _number(t.offsets), _size(t.bytes), _name(t.object), _list_faults(t))
-            for t in listing.topics
-        )
-        headings = ("TOPIC", "PARTITIONS", "REPLICAS", "OFFSETS", "SIZE", "OBJECT", "TROUBLE")
-        return format_table(headings, rows, wrap_last=True)
+    return run_listing(flags, None, read, _format_topics, output, watch=watch)
 
-    return run_listing(flags, None, read, draw, output, watch=watch)
+
+def _format_topics(listing: TopicListing) -> str:
+    """The table of topics. It has a column for holds only if a topic is held."""
+    has_holds = any(topic.holds for topic in listing.topics)
+    headings = ["TOPIC", "PARTITIONS", "REPLICAS", "OFFSETS", "SIZE", "OBJECT"]
+    if has_holds:
+        headings.append("HELD BY")
+    rows = []
+    for topic in listing.topics:
+        cells = [topic.name, topic.partitions, topic.replicas, _number(topic.offsets), _size(topic.bytes)]
+        cells.append(_name(topic.object))
+        if has_holds:
+            cells.append(join_some([hold.label for hold in topic.holds]) or "-")
+        rows.append([*cells, _list_faults(topic)])
+    return format_table([*headings, "TROUBLE"], rows, wrap_last=True)
 
 
 def run_group_list(flags: AccessFlags, output: str | None, *, watch: bool, internal: bool) -> int:
@@ -80,6 +88,7 @@ def _list_topic_fields(details: TopicDetails) -> list[tuple[str, str | None]]:
         ("Offsets", _number(topic.offsets) or "unknown"),
         ("Size", _size(topic.bytes) or "unknown"),
         ("Schema", ", ".join(f"{name} {value}" for name, value in about.items() if value is not None)),
+        *(("Held by", hold.describe()) for hold in topic.holds),
         ("Trouble", _list_faults(replace(topic, object=None))),
     ]
     if topic.object:
@@ -95,9 +104,15 @@ def _list_partition_rows(details: TopicDetails) -> Iterator[tuple[object, ...]]:
 
 def _list_setting_rows(details: TopicDetails) -> Iterator[tuple[object, ...]]:
     """The topic's own settings, and the most important defaults."""
-    for setting in details.settings or ():
-        if setting.own or setting.name in ("cleanup.policy", "retention.ms", "min.insync.replicas"):
-            yield setting.name, "topic" if setting.own else "default", _explain_setting(setting.name, setting.value)
+    settings = details.settings or ()
+    has_no_cleanup = any((setting.name, setting.value) == ("cleanup.policy", "") for setting in settings)
+    for setting in settings:
+        if not setting.own and setting.name not in ("cleanup.policy", "retention.ms", "min.insync.replicas"):
+            continue
+        value = _explain_setting(setting.name, setting.value)
+        if has_no_cleanup and setting.name in ("retention.ms", "retention.bytes"):
+            value = f"{value}, not in effect"
+        yield setting.name, "topic" if setting.own else "default", value
 
 
 def _list_access_rows(details: TopicDetails) -> Iterator[tuple[object, ...]]:
@@ -107,6 +122,8 @@ def _list_access_rows(details: TopicDetails) -> Iterator[tuple[object, ...]]:
 
 def _explain_setting(name: str, value: str | None) -> str | None:
     """A setting's value, followed by a readable form if it is a number of milliseconds or bytes."""
+    if name == "cleanup.policy" and value == "":
+        return "empty (Kafka neither deletes nor compacts records)"
     if name in ("retention.ms", "retention.bytes") and value == "-1":
         return f"{value} (no limit)"
     # Longer numbers stand for "never".

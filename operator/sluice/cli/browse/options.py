@@ -8,6 +8,8 @@ from typing import Annotated
 
 import typer
 
+from sluice.cli.usage_errors_and_suggestions import fail
+
 TopicName = Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the Topic, or its name in Kafka.")]
 OfCluster = Annotated[
     str | None,
@@ -23,8 +25,18 @@ AsUser = Annotated[
     typer.Option(
         "--user",
         metavar="[NAMESPACE/]NAME",
-        help="User whose credentials to use. By default, the command chooses Users that have the required ACLs "
-        "and whose Secrets you can read.",
+        help="User whose credentials to use. On an external cluster, you can also specify a Secret, such as that of "
+        "a Strimzi KafkaUser. By default, the command chooses Users that have the required ACLs and whose Secrets "
+        "you can read.",
+    ),
+]
+ClusterOfUser = Annotated[
+    str | None,
+    typer.Option(
+        "--cluster",
+        metavar="[NAMESPACE/]NAME",
+        help="MessagingCluster that the Secret in --user is for. Defaults to the only external cluster in the "
+        "Secret's namespace.",
     ),
 ]
 ConfigFile = Annotated[
@@ -35,6 +47,12 @@ ConfigFile = Annotated[
     ),
 ]
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Keep updating the output until you press Ctrl-C.")]
+
+
+def require_user_for_cluster(user: str | None, cluster: str | None) -> None:
+    """End the command if it has `ClusterOfUser` without ``--user``."""
+    if cluster is not None and user is None:
+        fail("--cluster only specifies which cluster --user is for: add --user, or leave out --cluster", 2)
 
 
 @dataclass(frozen=True)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 import typer
 
@@ -26,6 +27,10 @@ from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.plan.browse.shell_quoting import join_for_shell
 from sluice.plan.browse.terminal_escaping import escape_controls
+from sluice.plan.text import join_alternatives
+
+if TYPE_CHECKING:
+    from sluice.api.objects import ConsumerGroup, Key
 
 
 @dataclass(frozen=True)
@@ -79,13 +84,15 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         )
         progress = await _print_steps(steps, SearchProgress(within.offsets), RecordDecoder(schemas), request.output)
         hints = await context.explain_result(selection, progress)
+        can_replay = request.unevaluated is None
+        groups = await _find_groups(connected) if progress.matches and can_replay else []
 
     command, advice = _build_replay(connected, flags, within, selection, progress)
-    can_replay = request.unevaluated is None
     if request.count and request.output:
         from sluice.cli.printing import format_output
 
         totals = {"topic": topic, **progress.as_json(), "range": within.as_json(), "hints": hints}
+        # This is a copy for dead letters too: a script that fills in TARGET must not send them to their consumers.
         totals["replayCommand"] = command if can_replay else None
         typer.echo(format_output(totals, request.output))
     elif request.count:
@@ -96,6 +103,9 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
     if times := progress.describe_times():
         _note(times)
     _note(*within.notes, *progress.list_gaps(), *hints)
+    if groups and connected.place is not None:
+        replay_flags = list_replay_flags(within, selection, progress)
+        command, advice = _build_redrive(groups, connected.place.cluster, flags, within, replay_flags)
     if progress.matches and can_replay:
         _note(advice, f"  {command}")
     _note(progress.describe())
@@ -134,12 +144,7 @@ def _build_replay(
 ) -> tuple[str, str]:
     """The command that replays what was found, and the sentence that introduces it."""
     cluster = connected.session.cluster
-    if cluster is None:
-        cluster_name = "CLUSTER"
-    elif cluster.namespace == connected.namespace:
-        cluster_name = cluster.name
-    else:
-        cluster_name = f"{cluster.namespace}/{cluster.name}"
+    cluster_name = "CLUSTER" if cluster is None else _name_cluster(cluster, connected.namespace)
     words = ["kubectl", "sluice", "replay", "create", "NAME", "--cluster", cluster_name, "--source", connected.topic]
     words += ["--target", "TARGET", *list_replay_flags(found, selection, progress)]
     words += list_place_flags(connected.namespace if connected.kube else flags.namespace, flags.context)
@@ -148,6 +153,50 @@ def _build_replay(
         records += ", and any newer matches that arrive before the replay is created"
     placeholders = "NAME and TARGET" if cluster else "NAME, CLUSTER and TARGET"
     return join_for_shell(words), f"to replay {records}, fill in {placeholders}:"
+
+
+async def _find_groups(connected: Connected) -> list[ConsumerGroup]:
+    """The ConsumerGroups whose dead-letter topic was searched."""
+    if connected.kube is None or connected.place is None:
+        return []
+    from sluice.browse.dead_letter_groups import find_dead_letter_groups  # late: --config needs no Kubernetes
+
+    return await find_dead_letter_groups(connected.kube, connected.namespace, connected.place)
+
+
+def _build_redrive(
+    groups: Sequence[ConsumerGroup],
+    cluster: Key,
+    flags: AccessFlags,
+    found: ResolvedRange,
+    replay_flags: Sequence[str],
+) -> tuple[str, str]:
+    """The command that sends dead letters back, and the sentence that introduces it. A copy leaves them waiting."""
+    namespace = groups[0].namespace
+    placeholders = ["NAME"]
+    name = groups[0].name
+    if len(groups) > 1:
+        name = "GROUP"
+        placeholders.append(f"GROUP ({join_alternatives([group.name for group in groups])})")
+    words = ["kubectl", "sluice", "replay", "create", "NAME", "--cluster", _name_cluster(cluster, namespace)]
+    words += ["--dead-letters-of", name]
+    if any(group.spec.dead_letter_format is None for group in groups):
+        words += ["--redrive", "FORMAT"]
+        placeholders.append("FORMAT")
+    if found.start is None:
+        words += ["--from", "Waiting"]
+        letters = "the matching dead letters that are still waiting"
+    else:
+        letters = "all matching dead letters in the range, even those that were already sent or given up"
+    words += [*replay_flags, *list_place_flags(namespace, flags.context)]
+    advice = f"to send back {letters}, fill in {' and '.join(placeholders)}"
+    if any(group.spec.is_share for group in groups):
+        advice += ". For a share group, the filters apply to the original records, so check the result with --dry-run"
+    return join_for_shell(words), f"{advice}:"
+
+
+def _name_cluster(cluster: Key, namespace: str) -> str:
+    return cluster.name if cluster.namespace == namespace else f"{cluster.namespace}/{cluster.name}"
 
 
 def _note(*lines: str) -> None:

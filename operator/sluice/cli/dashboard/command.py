@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from sluice.cli.browse.options import AsUser, ClusterOfUser, require_user_for_cluster
 from sluice.cli.options import Context, Namespace, add_commands
 
 
@@ -16,6 +17,8 @@ def register(app: typer.Typer) -> None:
 
 def dashboard(
     port: Annotated[int, typer.Option(min=0, max=65535, help="Port on 127.0.0.1.", show_default="a free one")] = 0,
+    user: AsUser = None,
+    cluster: ClusterOfUser = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
@@ -26,4 +29,5 @@ def dashboard(
     """
     from sluice.cli.dashboard.server import run_dashboard
 
-    run_dashboard(port, namespace, context)
+    require_user_for_cluster(user, cluster)
+    run_dashboard(port, user, cluster, namespace, context)

@@ -13,7 +13,7 @@ from sluice.browse.listings import describe_group_by_id
 from sluice.browse.listings_sources import ListingSources
 from sluice.browse.session import KafkaSession
 from sluice.kube.client import Kube
-from sluice.plan.browse.group_views import LetterCount, name_letter_topic
+from sluice.plan.browse.group_views import LetterCount, PassedLetters, name_letter_topic
 from sluice.plan.browse.object_views import ObjectSummary, SourcedView, summarise_object
 
 
@@ -22,6 +22,7 @@ class GroupPage(SourcedView):
     """A group. ``lag_report`` is None if its offsets are unknown. Only the operator finds ``stuck`` partitions.
 
     ``waits_for_transaction``: open transactions are the reason that they are stuck, so no record should be skipped.
+    ``passed_letters``: the offsets that the count in ``dead_letters`` leaves out, by which the page labels its rows.
     """
 
     object: ObjectSummary | None
@@ -31,6 +32,8 @@ class GroupPage(SourcedView):
     stuck: tuple[StuckPartition, ...]
     waits_for_transaction: bool
     dead_letters: LetterCount | None
+    passed_letters: tuple[PassedLetters, ...]
+    dead_letter_reasons: tuple[str, ...]
 
 
 async def read_group_page(
@@ -47,6 +50,7 @@ async def read_group_page(
     if group.lag_report:
         topics.update(part.topic for part in group.lag_report.partitions)
     letters = name_letter_topic(body)
+    letter_status = group.resource.status.dead_letters if group.resource else None
     stuck = find_condition(group.resource, ConditionType.STUCK) if group.resource else None
     return GroupPage(
         None if body is None else summarise_object(body, datetime.now(UTC)),
@@ -56,6 +60,8 @@ async def read_group_page(
         tuple(group.resource.status.stuck) if group.resource else (),
         stuck is not None and stuck.reason == Reason.OPEN_TRANSACTION,
         None if letters is None else LetterCount(letters, group.waiting_letters),
+        group.passed_letters,
+        tuple(map(str, letter_status.reasons or ())) if letter_status else (),
         cluster=group.cluster,
         seen_by=group.seen_by,
         complete=group.complete,

@@ -21,7 +21,14 @@ from sluice.browse.search_topic_sampling import SearchContext
 from sluice.browse.session import BrowseError, InvalidRangeError, KafkaSession, NoRouteError, NoUserError
 from sluice.browse.tail import last_records
 from sluice.browse.timeline import read_timeline
-from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, list_usable_users, locate_topic, open_session
+from sluice.browse.user_secret_access import (
+    KafkaAction,
+    KafkaNeed,
+    NamedUser,
+    list_usable_users,
+    locate_topic,
+    open_session,
+)
 from sluice.cli.dashboard.group_page import list_dead_letter_groups, read_group_page
 from sluice.cli.dashboard.match_times import MatchTimes
 from sluice.cli.dashboard.record_page import read_record_page
@@ -71,11 +78,12 @@ _LISTING: Final = KafkaNeed(KafkaAction.DESCRIBE)
 
 
 class KafkaRoutes:
-    """Answers the page's requests to Kafka, each with the credentials of a User whose Secret the person may read."""
+    """Answers the page's requests to Kafka, each with the credentials in a Secret that the person may read."""
 
-    def __init__(self, kube: Kube, sessions: SharedSessions) -> None:
+    def __init__(self, kube: Kube, sessions: SharedSessions, named: NamedUser | None = None) -> None:
         self._kube = kube
         self._sessions = sessions
+        self._named = named
 
     def routes(self) -> list[web.RouteDef]:
         """The paths and their handlers."""
@@ -93,9 +101,13 @@ class KafkaRoutes:
             web.post("/api/search", self._search),
         ]
 
+    def _find_default_user(self, form: ClusterForm) -> str | None:
+        """The value of ``--user``, if it is for the form's cluster."""
+        return self._named.name if self._named is not None and self._named.cluster == form.cluster_key else None
+
     @asynccontextmanager
     async def _connect(self, form: ClusterForm, need: KafkaNeed) -> AsyncIterator[KafkaSession]:
-        chosen = (form.namespace, form.cluster_key, need, form.user)
+        chosen = (form.namespace, form.cluster_key, need, form.user or self._find_default_user(form))
         async with self._sessions.borrow(chosen, lambda: open_session(self._kube, *chosen)) as session:
             try:
                 yield session
@@ -105,7 +117,7 @@ class KafkaRoutes:
     async def _list_users(self, request: web.Request) -> web.Response:
         form = await read_form(request, ClusterForm)
         users = await list_usable_users(self._kube, form.namespace, form.cluster_key, _LISTING)
-        return answer_with({"users": sorted(user.name for user in users)})
+        return answer_with({"users": sorted(user.name for user in users), "default": self._find_default_user(form)})
 
     async def _answer_listing(
         self, form: ClusterForm, read: Callable[..., Awaitable[SourcedView]], *more: str

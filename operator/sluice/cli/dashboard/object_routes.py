@@ -14,12 +14,14 @@ from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Key, clusters_of, key_of
 from sluice.api.reasons import Reason
 from sluice.browse.cluster_and_topic_lookup import find_missing_clusters
+from sluice.browse.holds import read_holds
 from sluice.cli.dashboard.replay_form import PageScope
 from sluice.cli.dashboard.requests_and_responses import answer_with, read_form
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kube.client import Body, Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
 from sluice.plan.browse.cluster_view import summarise_cluster
+from sluice.plan.browse.hold_views import HoldSummary
 from sluice.plan.browse.object_views import ObjectTrouble, summarise_object
 from sluice.plan.doctor.object_advice import is_finished
 
@@ -47,8 +49,9 @@ class _Overview(NamedTuple):
 class ObjectRoutes:
     """Answers the page's requests about namespaces and their objects."""
 
-    def __init__(self, kube: Kube, namespace: str) -> None:
+    def __init__(self, kube: Kube, namespace: str, preferred_cluster: Key | None = None) -> None:
         self._kube = kube
+        self._preferred_cluster = preferred_cluster
         self._namespace = namespace
 
     def routes(self) -> list[web.RouteDef]:
@@ -59,6 +62,7 @@ class ObjectRoutes:
         """The namespaces, if the person may list them, and the clusters.
 
         The page opens the first cluster, so those that the namespace has or uses come first, and missing ones last.
+        Among the namespace's own clusters, the one that ``--user`` is for comes first.
         """
         namespace = (await read_form(request, PageScope)).namespace if request.query else self._namespace
         kinds = (_CLUSTER, "User", "Topic", "ConsumerGroup")
@@ -68,7 +72,13 @@ class ObjectRoutes:
         missing = find_missing_clusters(clusters, objects)
         keys = sorted(
             {*used, *map(key_of, clusters)},
-            key=lambda key: (key in missing, key.namespace != namespace, key not in used, key),
+            key=lambda key: (
+                key in missing,
+                key.namespace != namespace,
+                key != self._preferred_cluster,
+                key not in used,
+                key,
+            ),
         )
         namespaces = None
         with suppress(ForbiddenError):  # the page then has a field to type the name
@@ -85,8 +95,10 @@ class ObjectRoutes:
         troubled = []
         for bodies in shown.values():
             troubled += await _summarise_troubled(bodies, now)
+        holds = await self._list_holds(namespace, shown)
         return answer_with(
             {
+                "holds": [hold.as_json() for hold in holds],
                 "clusters": [summarise_cluster(body, now).as_json() for body in shown[_CLUSTER]],
                 "archives": [summarise_archive(body, now) for body in shown["Archive"]],
                 "elsewhere": [summarise_object(body, now).as_json() for body in other_clusters],
@@ -94,6 +106,12 @@ class ObjectRoutes:
                 "notes": notes,
             }
         )
+
+    async def _list_holds(self, namespace: str, shown: Mapping[str, Sequence[Body]]) -> list[HoldSummary]:
+        """The holds of a namespace, and those of other namespaces on its topics or in its clusters."""
+        clusters = {*map(key_of, shown[_CLUSTER]), *_list_used_clusters([*shown["Topic"], *shown["RetentionHold"]])}
+        visible = await read_holds(self._kube, namespace, clusters)
+        return [hold for hold in visible.holds if hold.concerns(namespace, shown["Topic"])]
 
     async def _read_overview(self, namespace: str) -> _Overview:
         """Read the objects of a namespace, the clusters that they use, and the Archives of those clusters."""

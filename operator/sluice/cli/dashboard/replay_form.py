@@ -163,6 +163,7 @@ class RewindForm(JobForm):
     topic: str = ""
     partition: ChosenPartition = None
     only_back: bool = True
+    only_forward: bool = False
 
 
 class CopyForm(SearchForm, JobForm):
@@ -201,6 +202,7 @@ def _list_rewind_flags(form: RewindForm) -> ReplayFlags:
         rewind=form.group,
         topics=_list_rewound_topics(form),
         only_back=form.only_back,
+        only_forward=form.only_forward,
         wait_seconds=_WAIT_SECONDS,
         now=form.now,
     )

@@ -15,7 +15,7 @@ from sluice.api.base import API_VERSION, DRY_RUN_OF, ConditionType
 from sluice.api.choices import ExpressionProblem
 from sluice.api.objects import InvalidSpecError, ReplayJob, find_condition, parse
 from sluice.api.reasons import Reason
-from sluice.api.replay import ReplayPhase
+from sluice.api.replay import Mode, ReplayPhase
 from sluice.api.replay_progress import ProblemRecords
 from sluice.browse.session import BrowseError
 from sluice.cli.dashboard.object_routes import list_where_allowed
@@ -37,6 +37,7 @@ from sluice.plan.approval import REQUESTED_BY, read_approvals
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import describe_example
 from sluice.plan.replay.position.expression_problems import describe_cause
+from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
 from sluice.plan.replay.suspend_resume_cancel import ControlAct
 from sluice.plan.text import format_count
 
@@ -145,6 +146,10 @@ class ReplayRoutes:
                 verdict = judge_redrive(job.status.plan, redrive.topic)
         else:
             job = await run_dry(build_manifest(form))
+            if isinstance(form, RewindForm) and needs_only_forward(job):
+                job = add_only_forward(job)
+                manifest = format_output(build_manifest(form.model_copy(update={"only_forward": True})), "yaml")
+                verdict = {"amended": {"onlyForward": True, "manifest": manifest}}
         if job.status.phase is not ReplayPhase.PLANNED:
             raise BrowseError(". ".join([describe_ready(job), *notes]))
         planned = view_plan(job) | verdict
@@ -245,9 +250,17 @@ def _summarise(job: ReplayJob) -> dict[str, Any]:
         "phase": job.status.phase or ReplayPhase.PENDING,
         "message": ready.message if ready else describe_ready(job),
         "percent": progress and progress.percent,
-        "records": progress and progress.records,
+        "records": _count_records(job),
         "requestedBy": job.annotations.get(REQUESTED_BY),
     }
+
+
+def _count_records(job: ReplayJob) -> int | None:
+    """The records that a replay has copied, or the offsets that a dismissal has given up."""
+    status = job.status
+    if job.spec.mode is Mode.DISMISS and status.phase is ReplayPhase.COMPLETED and status.plan is not None:
+        return status.plan.offsets
+    return None if status.progress is None else status.progress.records
 
 
 def _describe_counts(job: ReplayJob) -> str:

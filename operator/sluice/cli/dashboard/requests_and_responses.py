@@ -25,6 +25,7 @@ CONTROLS: Final = {
     "-n": "the menu Namespace",
     "--cluster": "the menu Cluster",
     "--user": "the menu User",
+    "--user SECRET": "kubectl sluice dashboard --user SECRET",  # the menu lists only Users
     "--from": "From",
     "--to": "To",
     "--partition": "Partition",
@@ -35,13 +36,16 @@ CONTROLS: Final = {
     "--where": '"Expression"',
     "--hex": "an expression with keyHex, headersHex or valueHex",
     "spec.rewind.onlyBack": '"Only move back"',
+    "--only-back": '"Only move back"',
+    "--only-forward": '"Only move forward"',
+    "spec.rewind.topics": '"Topics"',
     "AcceptReordering": 'AcceptReordering ("Accept reordering")',
     "ByKey": 'ByKey ("By key" under Partitions)',
 }
 """The page's controls for flags and settings, whose names are part of the API, in messages that commands share."""
 _NAMES: Final = re.compile(
     r"kubectl .*?(?=[;()]|\. |$)"  # a command to run, whose flags must remain
-    r"|(?<!\S)(?P<name>-*\w[\w-]*(?:\.\w+)*)(?: \[?NAMESPACE/\]?NAME)?"
+    r"|(?<!\S)(?P<name>--user SECRET|-*\w[\w-]*(?:\.\w+)*)(?: \[?NAMESPACE/\]?NAME)?"
 )
 _CODE: Final = re.compile(rf" \(({'|'.join([*ADVICE, NOT_ACCEPTED])})\)")
 """An error code that only repeats the words before it."""

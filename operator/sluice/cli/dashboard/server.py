@@ -14,6 +14,8 @@ from typing import Final
 import typer
 from aiohttp import web
 
+from sluice.browse.session import BrowseError
+from sluice.browse.user_secret_access import NamedUser, find_named_user
 from sluice.cli.dashboard.kafka_routes import KafkaRoutes
 from sluice.cli.dashboard.object_routes import ObjectRoutes
 from sluice.cli.dashboard.replay_routes import ReplayRoutes
@@ -29,8 +31,12 @@ _TYPES: Final = {"html": "text/html", "js": "text/javascript", "css": "text/css"
 
 
 @with_kubernetes
-async def run_dashboard(kube: Kube, port: int, namespace: str) -> None:
+async def run_dashboard(kube: Kube, port: int, user: str | None, cluster: str | None, namespace: str) -> None:
     """Print the page's address, and serve it until the process is interrupted."""
+    try:
+        named = None if user is None else await find_named_user(kube, namespace, user, cluster)
+    except BrowseError as error:
+        fail(str(error))
     try:
         listener = socket.create_server(("127.0.0.1", port))
     except OSError as error:
@@ -39,7 +45,7 @@ async def run_dashboard(kube: Kube, port: int, namespace: str) -> None:
     with suppress(NotImplementedError):  # on Windows, where Ctrl-C cancels this task
         for number in (signal.SIGINT, signal.SIGTERM, getattr(signal, "SIGHUP", signal.SIGTERM)):
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
-    async with serve_dashboard(kube, namespace, listener) as address:
+    async with serve_dashboard(kube, namespace, listener, named) as address:
         typer.echo(address)
         typer.echo(
             "Open this address in a browser, and keep it secret, because it gives access with your permissions. "
@@ -50,7 +56,9 @@ async def run_dashboard(kube: Kube, port: int, namespace: str) -> None:
 
 
 @asynccontextmanager
-async def serve_dashboard(kube: Kube, namespace: str, listener: socket.socket) -> AsyncIterator[str]:
+async def serve_dashboard(
+    kube: Kube, namespace: str, listener: socket.socket, named: NamedUser | None = None
+) -> AsyncIterator[str]:
     """Serve on a socket, and yield the page's address. The token is in its fragment, which browsers never send."""
     token = secrets.token_urlsafe(24)
     port = listener.getsockname()[1]
@@ -67,7 +75,8 @@ async def serve_dashboard(kube: Kube, namespace: str, listener: socket.socket) -
     app = web.Application(middlewares=[guard_requests(token, port), explain_errors])
     app.on_response_prepare.append(add_security_headers)
     app.router.add_get("/{file:[^/]*}", send_file, name="page")
-    for part in (ObjectRoutes(kube, namespace), TroubleRoutes(kube), replays, KafkaRoutes(kube, sessions)):
+    objects = ObjectRoutes(kube, namespace, None if named is None else named.cluster)
+    for part in (objects, TroubleRoutes(kube), replays, KafkaRoutes(kube, sessions, named)):
         app.add_routes(part.routes())
     # A search ends when the page drops its request.
     runner = web.AppRunner(app, handler_cancellation=True, access_log=None, shutdown_timeout=1)

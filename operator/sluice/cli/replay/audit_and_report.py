@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import shlex
 import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager
@@ -21,16 +22,18 @@ import typer
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ReplayJob, parse
 from sluice.api.replay import Mode, ReplayPhase
-from sluice.browse.cluster_and_topic_lookup import parse_key
-from sluice.browse.credentials import open_session_as, read_credentials
+from sluice.browse.cluster_and_topic_lookup import locate_cluster, parse_key
+from sluice.browse.credentials import open_session_as
 from sluice.browse.session import BrowseError, KafkaSession
+from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, open_session, read_named_credentials
 from sluice.cli.browse.connect import open_config_session
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes
 from sluice.cli.plan_review import format_facts
 from sluice.cli.printing import format_documents, format_output, format_table, print_lines
+from sluice.cli.replay.control import explain_needless_act
 from sluice.cli.replay.expression_error_output import describe_unevaluated
 from sluice.cli.replay.plan_output import describe_after_phase
-from sluice.cli.usage_errors_and_suggestions import fail, print_failure
+from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags, print_failure
 from sluice.journal.audit import TOPIC, AuditLog
 from sluice.journal.audit_entries import REPLAY_FACTS
 from sluice.kafka.errors import KafkaError
@@ -42,7 +45,7 @@ from sluice.plan.browse.terminal_escaping import escape_controls, quote_text
 from sluice.plan.plan_description import PlanFact
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.planning.redrive import describe_targets
-from sluice.plan.replay.suspend_resume_cancel import read_control_record
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, read_control_record
 from sluice.plan.text import format_count, join_some
 from sluice.plan.times import format_time
 
@@ -81,11 +84,6 @@ def run_audit(
     job: str | None, identity: AuditIdentity, output: str | None, namespace: str | None, context: str | None
 ) -> int:
     """Print the audit log of a cluster, or one object's entries; return exit code 1 if there are none."""
-    if not identity.named:
-        return print_failure(
-            "reading the audit log requires credentials: set --user NAME (a User that may read the log), or --config "
-            "FILE"
-        )
     wanted = job if job is None or "/" in job else f"{namespace or current_namespace(context)}/{job}"
     number = asyncio.run(_print(_stream_facts(identity, wanted, namespace, context), output))
     if not number and output is None:
@@ -273,8 +271,17 @@ async def _report(name: str, identity: AuditIdentity, namespace: str, context: s
     for entry in entries:
         print_lines(escape_controls(f"{entry.at}  {entry.what}: {entry.text}"), *format_facts(entry.plan))
     if job is not None:
-        print_lines(*describe_unevaluated(job, context))
+        print_lines(*describe_unevaluated(job, context), *_offer_undo(job, context))
     return 0
+
+
+def _offer_undo(job: ReplayJob, context: str | None) -> list[str]:
+    """The line with the command that undoes a Rewind which has moved its group; empty for other replays."""
+    has_moved = job.status.rewind is not None and job.status.rewind.moved > 0
+    if not has_moved or explain_needless_act(ControlAct.UNDO, job) is not None:
+        return []
+    place = shlex.join(list_place_flags(job.namespace, context))
+    return [f"To undo the Rewind, run kubectl sluice replay undo {job.name} {place}"]
 
 
 def _summarize_job(job: ReplayJob) -> str:
@@ -329,16 +336,40 @@ async def _open_session(
         async with open_config_session(identity.config, context) as session:
             yield session
         return
-    home = namespace or ("" if "/" in str(identity.user) else current_namespace(context))
-    user = parse_key("User", identity.user or "", home)
-    async with open_kubernetes(context) as kube, open_session_as(kube, await read_credentials(kube, user)) as session:
-        yield session
+    if identity.user is None:
+        async with _open_best_session(namespace or current_namespace(context), context) as session:
+            yield session
+        return
+    home = namespace or ("" if "/" in identity.user else current_namespace(context))
+    user = parse_key("User", identity.user, home)
+    async with open_kubernetes(context) as kube:
+        credentials = await read_named_credentials(kube, user, None, has_cluster_flag=False)
+        async with open_session_as(kube, credentials) as session:
+            yield session
+
+
+@asynccontextmanager
+async def _open_best_session(namespace: str, context: str | None) -> AsyncIterator[KafkaSession]:
+    """A session of one of the namespace's Users that may read the log, chosen as the other commands choose it."""
+    async with open_kubernetes(context) as kube:
+        try:
+            cluster = await locate_cluster(kube, namespace, None)
+        except BrowseError as error:  # its advice is about --cluster, which this command doesn't have
+            raise BrowseError(
+                f"namespace {namespace} doesn't use exactly one cluster, so no User can be chosen for you. Set --user "
+                "[NAMESPACE/]NAME to a User that may read the log, or use --config FILE"
+            ) from error
+        async with open_session(kube, namespace, cluster, KafkaNeed(KafkaAction.READ, TOPIC), None) as session:
+            typer.echo(f"reading the audit log of {cluster} as {session.identity}", err=True)
+            yield session
 
 
 def explain_unreadable_audit(identity: AuditIdentity, error: Exception) -> str:
     """The reason that the audit log can't be read."""
     if isinstance(error, KafkaError) and error.code == "TOPIC_AUTHORIZATION_FAILED":
-        user = f"User {identity.user}" if identity.config is None else f"the user in {identity.config}"
+        user = f"User {identity.user}" if identity.user else "the chosen User"
+        if identity.config is not None:
+            user = f"the user in {identity.config}"
         return f"the audit log can't be read: {user} isn't allowed to read it. Add an ACL for Read on topic {TOPIC}"
     return f"the audit log can't be read: {error}"
 

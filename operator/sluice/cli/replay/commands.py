@@ -57,7 +57,8 @@ AuditUser = Annotated[
     typer.Option(
         "--user",
         metavar="[NAMESPACE/]NAME",
-        help="User whose credentials are used to read the audit log. It needs a Read ACL on the audit topic.",
+        help="User whose credentials are used to read the audit log, or on an external cluster a Secret with "
+        "credentials. The user needs a Read ACL on the audit topic.",
     ),
 ]
 AuditConfig = Annotated[
@@ -226,8 +227,8 @@ def create(
         typer.Option(
             metavar="GROUP",
             help=(
-                "Send this ConsumerGroup's dead letters back. Dead letters that an earlier Redrive has read are "
-                "skipped, unless you set a range or a filter. The ConsumerGroup provides the defaults for --redrive "
+                "Send this ConsumerGroup's dead letters back. Only the waiting dead letters are sent, unless you set "
+                "--from or --to. The ConsumerGroup provides the defaults for --redrive "
                 "and --topic."
             ),
         ),
@@ -250,6 +251,14 @@ def create(
             "--only-back", help="With --rewind, never move an offset forward, so that the group skips no records."
         ),
     ] = False,
+    only_forward: Annotated[
+        bool,
+        typer.Option(
+            "--only-forward",
+            help="With --rewind, never move an offset back, so that the group reads no record again. This is also set "
+            "if the plan moves nothing back.",
+        ),
+    ] = False,
     yes: Annotated[
         bool,
         typer.Option(
@@ -270,6 +279,7 @@ def create(
             help="If Kafka has deleted some of the requested records, continue with the remaining records.",
         ),
     ] = False,
+    skip_unroutable: selects.SkipUnroutable = False,
     wait: Annotated[
         int | None,
         typer.Option(
@@ -288,7 +298,12 @@ def create(
         ),
     ] = False,
     dry_run: Annotated[
-        bool, typer.Option("--dry-run", help="Only make a plan, without copying records or moving offsets.")
+        bool,
+        typer.Option(
+            "--dry-run",
+            help="Print the plan, without copying records or moving offsets. The ReplayJob remains as a "
+            "dry run, which the next replay create with the same name replaces.",
+        ),
     ] = False,
     accept_reordering: Annotated[
         bool,
@@ -459,7 +474,9 @@ def create(
         schema=schema,
         migrations=tuple(migration or ()),
         by_key=by_key,
+        only_forward=only_forward,
         partitions=tuple(partition or ()),
+        skip_unroutable=skip_unroutable,
     )
     raise typer.Exit(run_create(request, output.value if output else None, namespace, context, yes=yes))
 

@@ -18,6 +18,7 @@ from sluice.cli.plan_review import ApprovalFlags, approve_plan
 from sluice.cli.replay.plan_output import describe_ready, format_plan
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
+from sluice.plan.replay.description.request import name_cluster
 from sluice.plan.replay.suspend_resume_cancel import ControlAct
 
 KIND: Final = "ReplayJob"
@@ -101,10 +102,7 @@ def explain_needless_act(act: ControlAct, job: ReplayJob) -> str | None:
     if act is not ControlAct.UNDO or job.deleting:
         return _explain_ended(job, act.value)
     if job.spec.mode is Mode.DISMISS:
-        return (
-            f"{job.name} is a dismissal, which can't be undone. To send its dead letters after all, create a Redrive "
-            "that starts at the offsets in its plan"
-        )
+        return _explain_final_dismissal(job)
     if job.spec.mode is not Mode.REWIND:
         return f"{job.name} copies records, and a copy can't be undone. Only a Rewind can be undone"
     phase = job.status.phase
@@ -116,6 +114,20 @@ def explain_needless_act(act: ControlAct, job: ReplayJob) -> str | None:
             "undo"
         )
     return None
+
+
+def _explain_final_dismissal(job: ReplayJob) -> str:
+    """The reason that a dismissal can't be undone, with the Redrive that sends exactly its dead letters."""
+    place = f"-n {job.namespace}"
+    redrive = (
+        f"kubectl sluice replay create NAME --cluster {name_cluster(job.spec.cluster_ref)} --dead-letters-of "
+        f"{job.spec.source.dead_letters_of} --partition PARTITION --from offset:START --to offset:END {place}"
+    )
+    return (
+        f"{job.name} is a dismissal, which can't be undone. To send its dead letters after all, look up their offsets "
+        f"with kubectl sluice replay plan {job.name} {place}. Then, for each range of offsets that was given up, run "
+        f"{redrive}"
+    )
 
 
 def _explain_ended(job: ReplayJob, act: str) -> str | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import shlex
 import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -18,23 +19,29 @@ from sluice.api.objects import ConsumerGroup, ReplayJob, find_condition
 from sluice.api.replay import ReplayJobSpec, ReplayPhase
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output, print_note
+from sluice.cli.replay.dry_run_replacement import create_replacing_dry_run
 from sluice.cli.replay.flag_names import add_flag_names
-from sluice.cli.replay.plan_output import describe_after_phase
+from sluice.cli.replay.plan_output import describe_after_phase, print_plan
 from sluice.cli.replay.prompts import (
     ask_offset_or_time,
     confirm_empty_flags,
     has_offset,
     may_create,
+    may_skip_records,
+    print_only_forward_note,
     print_other_targets,
     read_first_verdict,
     try_before_creating,
     warn_if_missing,
 )
+from sluice.cli.replay.retry_note import print_retry_note
 from sluice.cli.replay.rewind_topics import parse_rewind_topics, replace_position
-from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail, print_failure
+from sluice.cli.replay.watch import is_finished_dry_run
+from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail, list_place_flags, print_failure
 from sluice.kube.client import Kube
 from sluice.plan.browse.positions import reject_times_of_day, replace_positions
 from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
 from sluice.plan.replay_range_parsing import (
     EARLIEST,
     LATEST,
@@ -101,6 +108,8 @@ class ReplayFlags:
     migrations: tuple[str, ...] = ()
     by_key: bool = False
     partitions: tuple[int, ...] = ()
+    skip_unroutable: bool = False
+    only_forward: bool = False
     now: datetime = field(default_factory=lambda: datetime.now(UTC))
     """Time of the command, from which a Rewind's ``6h`` counts back."""
 
@@ -131,6 +140,7 @@ def run_create(
     body = _validated_body(request)
     if note := request.selection.describe_hex_as_text():
         typer.echo(note, err=True)
+    _print_default_start(request, body["spec"])
     if not confirm_empty_flags(empty_flags, asks=not (yes or request.dry_run or output)):
         return 1
     if output is None:
@@ -139,6 +149,17 @@ def run_create(
             print_other_targets(ReplayJobSpec.model_validate(body["spec"]))
         return asyncio.run(_create(request, body, context, yes=yes, has_warned=has_warned))
     return _print_manifest(request, output, namespace)
+
+
+def _print_default_start(request: ReplayFlags, spec: Mapping[str, Any]) -> None:
+    """Print that a filter doesn't search the whole dead-letter topic, as the same flags did up to release 0.5.0."""
+    has_filter = "select" in spec or "excludeReplayed" in spec
+    if has_filter and request.start is None and _wants_waiting(request):
+        typer.echo(
+            "the filter selects only among the waiting dead letters. To include those that were already sent or given "
+            f"up, add --from {EARLIEST}",
+            err=True,
+        )
 
 
 def _print_manifest(request: ReplayFlags, output: str, namespace: str | None) -> int:
@@ -183,7 +204,7 @@ async def _create(
 ) -> int:
     """Create the ReplayJob ``body``, unless the user declines after seeing a dry run; return the exit code.
 
-    The spec in ``body`` is replaced once ambiguous bounds are clarified. ``yes`` skips the dry run and its prompts.
+    The spec in ``body`` is replaced once ambiguous bounds are clarified. ``yes`` skips the prompts.
     ``has_warned`` means that the caller prints the plan's warnings, and then the operator's verdict isn't awaited.
     """
     async with open_kubernetes(context) as kube:
@@ -191,13 +212,19 @@ async def _create(
         body["spec"] = _validated_body(request)["spec"]
         _print_bound_times(request, body)
         asks = not (yes or request.dry_run)
-        trial = await try_before_creating(kube, body, has_warned=has_warned) if asks else None
-        if trial is not None and not may_create(trial, body, has_warned=has_warned):
+        # Even with --yes, the plan of a Rewind decides its direction. A caller that warns has its own dry run.
+        needs_direction = may_skip_records(body["spec"]) and not (request.only_forward or request.dry_run or has_warned)
+        trial = await try_before_creating(kube, body, has_warned=has_warned) if asks or needs_direction else None
+        if trial is not None and needs_only_forward(trial):
+            trial = add_only_forward(trial)
+            body["spec"]["rewind"]["onlyForward"] = True
+        if asks and trial is not None and not may_create(trial, body, has_warned=has_warned):
             return 1
-        await kube.create(body)
+        await create_replacing_dry_run(kube, body)
         expects_refusal = trial is not None and trial.status.phase in _WILL_NOT_RUN
         job = None if has_warned else await read_first_verdict(kube, body, expects_refusal=expects_refusal)
-    return _report_creation(request, body["metadata"]["namespace"], job, trial, has_warned=has_warned)
+    place = shlex.join(list_place_flags(body["metadata"]["namespace"], context))
+    return _report_creation(request, place, job, trial, has_warned=has_warned)
 
 
 async def _clarify_bounds(kube: Kube, request: ReplayFlags, body: dict[str, Any]) -> ReplayFlags:
@@ -210,17 +237,20 @@ async def _clarify_bounds(kube: Kube, request: ReplayFlags, body: dict[str, Any]
 
 
 def _report_creation(
-    request: ReplayFlags, namespace: str, job: ReplayJob | None, trial: ReplayJob | None, *, has_warned: bool
+    request: ReplayFlags, place: str, job: ReplayJob | None, trial: ReplayJob | None, *, has_warned: bool
 ) -> int:
     """Print what is known about the ReplayJob that was just created; return exit code 1 if it won't run.
 
     ``job`` is the object as it was read back, and ``trial`` is the dry run that preceded it. Either can be None. The
-    dry run's result is used only if the operator hasn't processed the real ReplayJob yet.
+    dry run's result is used only if the operator hasn't processed the real ReplayJob yet. ``place`` has the flags for
+    the commands that are printed.
     """
     if job is not None and job.status.phase in _WILL_NOT_RUN:
         why = add_flag_names(describe_after_phase(job))
-        return print_note(f"{request.name} was created, but {_WILL_NOT_RUN[job.status.phase]}: {why}", 1)
-    there = f"{request.name} -n {namespace}"
+        print_note(f"{request.name} was created, but {_WILL_NOT_RUN[job.status.phase]}: {why}")
+        print_retry_note(job, place)
+        return 1
+    there = f"{request.name} {place}"
     is_unchecked = not has_warned and (job is None or find_condition(job, ConditionType.READY) is None)
     if is_unchecked and trial is not None and trial.status.phase in _WILL_NOT_RUN:
         why = add_flag_names(describe_after_phase(trial))
@@ -229,18 +259,30 @@ def _report_creation(
             f"decision, run kubectl sluice replay watch {there}",
             1,
         )
+    if request.dry_run:
+        _report_dry_run(request.name, there, job)
+        return 0
     if job is not None:
         warn_if_missing(job)
-    if request.dry_run:
-        typer.echo(
-            f"{request.name}: created as a dry run. To see its plan, run kubectl sluice replay plan {there}. To run "
-            f"the replay, delete the dry run (kubectl delete replayjob.sluice.dev {there}) and repeat this command "
-            "without --dry-run"
-        )
-    else:
-        doubt = " The operator may still refuse it." if is_unchecked else ""
-        typer.echo(f"{request.name}: created.{doubt} To follow its progress, run kubectl sluice replay watch {there}")
+    doubt = " The operator may still refuse it." if is_unchecked else ""
+    typer.echo(f"{request.name}: created.{doubt} To follow its progress, run kubectl sluice replay watch {there}")
     return 0
+
+
+def _report_dry_run(name: str, there: str, job: ReplayJob | None) -> None:
+    """Print the plan of a dry run that was just created, or the reason that it has none yet."""
+    if job is not None and is_finished_dry_run(job):
+        print_plan(job)
+        typer.echo(f"{name}: created as a dry run. To run the replay, repeat this command without --dry-run")
+        if needs_only_forward(job):
+            print_only_forward_note()
+        return
+    advice = f"To see its plan later, run kubectl sluice replay plan {there}"
+    if job is not None and warn_if_missing(job):
+        advice = "To get a plan, create what is missing or correct its name, and repeat this command"
+    elif job is not None:
+        print_note(f"{name} has no plan yet: {describe_after_phase(job)}")
+    typer.echo(f"{name}: created as a dry run, but there is no plan yet. {advice}")
 
 
 def _validated_body(request: ReplayFlags) -> dict[str, Any]:
@@ -354,8 +396,15 @@ def _check_flags_of_mode(request: ReplayFlags) -> None:
         raise ValueError("--schema and --migration work only for a copy: leave them out")
     if not is_copy and request.by_key:
         raise ValueError("--by-key works only for a copy: leave it out")
-    if request.rewind is None and (request.wait_seconds is not None or request.only_back):
-        flag = "--only-back" if request.only_back else "--wait"
+    if request.redrive is None and request.skip_unroutable:
+        raise ValueError("--skip-unroutable works only with --dead-letters-of or --redrive: leave it out")
+    of_rewind = {
+        "--only-back": request.only_back,
+        "--only-forward": request.only_forward,
+        "--wait": request.wait_seconds is not None,
+    }
+    flag = next((flag for flag, is_set in of_rewind.items() if is_set), None)
+    if request.rewind is None and flag is not None:
         raise ValueError(f"{flag} works only with --rewind: leave it out")
 
 
@@ -417,7 +466,10 @@ def _redrive_spec(request: ReplayFlags, form: str) -> dict[str, Any]:
         origin, separator, target = text.partition("=")
         topics.append({"origin": origin, "target": target} if separator else {"origin": origin})
     source = {"topic": request.source} if request.source is not None else {"deadLettersOf": request.dead_letters_of}
-    return {"mode": "Redrive", "source": source | _range_spec(request), "redrive": {"format": form, "topics": topics}}
+    redrive: dict[str, Any] = {"format": form, "topics": topics}
+    if request.skip_unroutable:
+        redrive["onUnroutable"] = "Skip"
+    return {"mode": "Redrive", "source": source | _range_spec(request), "redrive": redrive}
 
 
 def _range_spec(request: ReplayFlags) -> dict[str, Any]:
@@ -447,14 +499,12 @@ def _range_spec(request: ReplayFlags) -> dict[str, Any]:
 
 
 def _wants_waiting(request: ReplayFlags) -> bool:
-    """Whether the range starts at the first dead letter that no Redrive has read.
+    """Whether the range is that of the waiting dead letters.
 
-    That is so with ``--from Waiting``. It is also the default for ``--dead-letters-of``, unless a range or a filter is
-    set.
+    That is so with ``--from Waiting``. It is also the default for ``--dead-letters-of``, unless a range is set.
     """
     if request.start is None:
-        selects = not selection_fields(request.selection).keys().isdisjoint({"select", "excludeReplayed"})
-        return request.dead_letters_of is not None and request.end is None and not selects
+        return request.dead_letters_of is not None and request.end is None
     waiting = request.start.capitalize() == WAITING
     if waiting and request.redrive is None:
         raise ValueError(f"--from {WAITING} works only with --redrive or --dead-letters-of: choose a different start")
@@ -473,6 +523,8 @@ def _rewind_spec(request: ReplayFlags, group: str) -> dict[str, Any]:
         raise ValueError(f"with --rewind, add the partitions to the topic: use --topic TOPIC:{request.partitions[0]}")
     if request.read_to_end:
         raise ValueError("--read-to-end works only when records are copied: leave it out")
+    if request.only_back and request.only_forward:
+        raise ValueError("set only one of --only-back and --only-forward")
     to, topics = replace_position(request.end, request.topics)
     rewind: dict[str, Any] = {"group": group, "to": parse_rewind_goal(to, request.now, group)}
     if request.skip_expired:
@@ -481,6 +533,8 @@ def _rewind_spec(request: ReplayFlags, group: str) -> dict[str, Any]:
         rewind["onExpired"] = "Skip"
     if request.only_back:
         rewind["onlyBack"] = True
+    if request.only_forward:
+        rewind["onlyForward"] = True
     if topics:
         rewind["topics"] = parse_rewind_topics(topics)
     if request.wait_seconds is not None:

@@ -14,15 +14,27 @@ FLAG_OF_SETTING: Final = {
     "AcceptReordering": "--accept-reordering",
     "SkipSuperseded": "--skip-superseded",
     "ByKey": "--by-key",
+    "onUnroutable": "--skip-unroutable",
     "spec.allowRepeatsIn": "--allow-repeats-in",
+    "spec.parallelism": "--parallelism",
+    "spec.redrive.format": "--redrive",
     "spec.rewind.onExpired": "--skip-expired",
     "spec.rewind.onlyBack": "--only-back",
+    "spec.rewind.to.time": "--to",
+    "spec.rewind.topics": "--topic",
     "spec.rewind.waitForInactiveSeconds": "--wait",
     "spec.runId": "--run-id",
+    "spec.select.key.hashRange": "--key-share",
+    "spec.select.key.regex": "--key-regex",
     "spec.select.value.onError": "--on-error",
+    "spec.source.archive.topicId": "--topic-id",
     "spec.source.onExpired": "--skip-expired",
+    "spec.source.positions": "--only",
     "spec.source.range.from.at": "--from",
+    "spec.source.range.partitions": "--partition",
     "spec.source.range.readToEnd": "--read-to-end",
+    "spec.target.clusterRef": "--target-cluster",
+    "spec.target.migrations": "--migration",
     "spec.target.schema": "--schema",
     "spec.validation.onInvalid": "--on-invalid",
 }
@@ -39,3 +51,8 @@ def add_flag_names(message: str) -> str:
         return name[0] if flag is None else f"{name[0]} ({flag})"
 
     return _NAME.sub(add_flag, message)
+
+
+def find_setting_flags(message: str) -> dict[str, str]:
+    """The flags of ``replay create`` for the settings that a message mentions, by setting."""
+    return {name: FLAG_OF_SETTING[name] for name in _NAME.findall(message) if name in FLAG_OF_SETTING}

@@ -26,12 +26,17 @@ async def run_list_replays(kube: Kube, everywhere: bool, output: str | None, nam
     bodies = await kube.list(API_VERSION, "ReplayJob", None if everywhere else namespace)
     if not bodies and not everywhere:
         await require_namespace(kube, namespace)
-    rows = sorted(map(_summarize_replay, bodies), key=lambda row: (row["created"], row["namespace"], row["name"]))
+    bodies = sorted(bodies, key=lambda body: (body["metadata"]["creationTimestamp"], key_of(body)))
+    rows = [_summarize_replay(body) for body in bodies]
     if output is not None:
         print(format_output(rows, output))
         return 0
     if rows:
-        print(format_table(_HEADINGS, (_list_cells(row, with_namespace=everywhere) for row in rows)))
+        cells = (
+            _list_cells(row, _count_dismissed(body), with_namespace=everywhere)
+            for row, body in zip(rows, bodies, strict=True)
+        )
+        print(format_table(_HEADINGS, cells))
     elif everywhere:
         print_note("no replays in any namespace")
     else:
@@ -77,7 +82,16 @@ def _name_subjects(body: Body) -> dict[str, Any]:
     return {"group": spec.source.dead_letters_of, "sources": sources, "targets": spec.targets}
 
 
-def _list_cells(row: dict[str, Any], *, with_namespace: bool) -> tuple[str | None, ...]:
+def _count_dismissed(body: Body) -> int | None:
+    """The offsets that a ReplayJob has given up, some of which may have no record; None unless it has done so."""
+    status = body.get("status") or {}
+    if body["spec"].get("mode") != Mode.DISMISS or status.get("phase") != ReplayPhase.COMPLETED:
+        return None
+    offsets: int | None = (status.get("plan") or {}).get("offsets")
+    return offsets
+
+
+def _list_cells(row: dict[str, Any], dismissed: int | None, *, with_namespace: bool) -> tuple[str | None, ...]:
     name = f"{row['namespace']}/{row['name']}" if with_namespace else row["name"]
     mode = f"{row['mode']} (dry run)" if row["dryRun"] else row["mode"]
     source = f"group {row['group']}" if row["group"] else _join_topics(row["sources"])
@@ -85,6 +99,8 @@ def _list_cells(row: dict[str, Any], *, with_namespace: bool) -> tuple[str | Non
     if row["percent"] not in (None, 100):
         phase += f" ({row['percent']}%)"
     records = "-" if row["records"] is None else f"{row['records']:,}"
+    if dismissed is not None:
+        records = f"at most {dismissed:,}" if dismissed else "0"
     return name, row["created"], mode, source, _join_topics(row["targets"]), phase, records, row["requestedBy"]
 
 

@@ -20,6 +20,7 @@ from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.plan_review import format_description
 from sluice.cli.printing import INCOMPLETE, format_output, format_table, print_lines, print_note
+from sluice.cli.replay.flag_names import add_flag_names
 from sluice.kube.client import Kube
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.description.replay import describe_replay
@@ -111,7 +112,8 @@ def print_plan(job: ReplayJob) -> int:
         state = f" and is {job.status.phase}" if job.status.phase in ENDED else " yet"
         print_lines(f"{job.name} has no plan{state}: {describe_after_phase(job)}")
         return 1
-    print_lines(*format_plan(job))
+    warnings = map(add_flag_names, list_plan_warnings(job))
+    print_lines(*format_description(describe_replay(job), warnings))
     if (expected := job.status.estimate) is not None:
         print_lines(*estimate_lines(expected, included=selects_unevaluated(job.spec)))
         _print_table(sample_table(expected))

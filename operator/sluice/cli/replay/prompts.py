@@ -18,6 +18,7 @@ from sluice.api.base import DRY_RUN_OF, ConditionType
 from sluice.api.objects import ReplayJob, find_condition, has_true_condition, parse
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode, ReplayJobSpec
+from sluice.api.replay_rewind import Rewind
 from sluice.cli.kubernetes import get_resource
 from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import (
@@ -32,7 +33,8 @@ from sluice.kube.errors import KubeError
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.redrive import warn_of_other_targets
 from sluice.plan.replay.rewind.descriptions import describe_skips
-from sluice.plan.replay_range_parsing import EARLIEST, OFFSET, WAITING
+from sluice.plan.replay.rewind.direction import may_move_forward
+from sluice.plan.replay_range_parsing import OFFSET, WAITING
 from sluice.plan.warning_codes import list_texts
 
 KIND: Final = "ReplayJob"
@@ -67,14 +69,7 @@ async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = Fal
         until = time.monotonic() + _PLAN_SECONDS
         while True:
             job: ReplayJob = await get_resource(kube, KIND, metadata["namespace"], name)
-            if (
-                is_finished_dry_run(job)
-                or job.status.phase in ENDED
-                or has_true_condition(job, ConditionType.STALLED)
-                or time.monotonic() > until
-            ):
-                return job
-            if not waits and _describe_missing(job) is not None:
+            if _has_dry_run_result(job, waits=waits) or time.monotonic() > until:
                 return job
             await asyncio.sleep(_POLL_SECONDS)
     finally:
@@ -87,11 +82,21 @@ async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = Fal
             )
 
 
+def _has_dry_run_result(job: ReplayJob, *, waits: bool) -> bool:
+    """Whether a dry run has its plan, or shows why it won't have one soon. ``waits`` is as for `plan_dry_run`."""
+    if is_finished_dry_run(job) or job.status.phase in ENDED or has_true_condition(job, ConditionType.STALLED):
+        return True
+    ready = find_condition(job, ConditionType.READY)
+    if ready is not None and ready.reason == Reason.WAITING_FOR_REPLAY:
+        return True
+    return not waits and _describe_missing(job) is not None
+
+
 async def has_offset(kube: Kube, body: Mapping[str, Any], offset: int) -> bool:
     """Whether a partition of the replay has reached this offset, by a dry run; False also if that isn't known."""
     spec = dict(body["spec"])
     if spec.get("mode") == Mode.REWIND:
-        spec["rewind"] = {**spec["rewind"], "to": {"offset": offset}, "onlyBack": False}
+        spec["rewind"] = {**spec["rewind"], "to": {"offset": offset}, "onlyBack": False, "onlyForward": False}
     else:
         # From there to the end: a plan with anything in it shows that a partition reaches beyond the offset.
         spec["source"] = {**spec["source"], "range": {"from": {"offset": offset}}}
@@ -121,7 +126,7 @@ async def try_before_creating(kube: Kube, body: Mapping[str, Any], *, has_warned
     replays get one only in a terminal, and not if the caller prints the warnings itself (``has_warned``).
     """
     spec = body["spec"]
-    may_ask = _may_skip_records(spec) or spec.get("mode") == Mode.REDRIVE
+    may_ask = may_skip_records(spec) or spec.get("mode") == Mode.REDRIVE
     if not (may_ask or (is_interactive() and not has_warned)):
         return None
     is_copy = spec.get("mode", Mode.COPY) == Mode.COPY
@@ -134,7 +139,7 @@ def may_create(job: ReplayJob, body: Mapping[str, Any], *, has_warned: bool) -> 
     The user is asked if something is missing, or if records would be skipped or sent twice. The dry run's other
     warnings are printed, unless the caller does that (``has_warned``).
     """
-    may_skip = _may_skip_records(body["spec"])
+    may_skip = may_skip_records(body["spec"])
     is_redrive = job.spec.mode is Mode.REDRIVE
     is_copy = job.spec.mode is Mode.COPY
     if is_copy and (missing := _describe_missing(job)) is not None:
@@ -156,11 +161,13 @@ def may_create(job: ReplayJob, body: Mapping[str, Any], *, has_warned: bool) -> 
 async def read_first_verdict(kube: Kube, body: Mapping[str, Any], *, expects_refusal: bool) -> ReplayJob | None:
     """A new replay after the operator's first look at it, or as it is after a short wait; None if it can't be read.
 
-    ``expects_refusal``: its dry run was refused, so the verdict is worth a longer wait.
+    ``expects_refusal``: its dry run was refused, so the verdict is worth a longer wait. So is the plan of a replay that
+    is itself a dry run.
     """
     namespace = body["metadata"]["namespace"]
     name = body["metadata"]["name"]
-    until = time.monotonic() + (_PLAN_SECONDS if expects_refusal else _FIRST_LOOK_SECONDS)
+    is_dry_run = body["spec"].get("dryRun", False)
+    until = time.monotonic() + (_PLAN_SECONDS if expects_refusal or is_dry_run else _FIRST_LOOK_SECONDS)
     while True:
         try:
             found = await kube.get(body["apiVersion"], KIND, namespace, name)
@@ -168,15 +175,23 @@ async def read_first_verdict(kube: Kube, body: Mapping[str, Any], *, expects_ref
             print_warnings([f"{name} was created, but can't be read back to check whether it can start: {error}"])
             return None
         job: ReplayJob | None = parse(found) if found else None
-        if job is None or find_condition(job, ConditionType.READY) is not None or time.monotonic() > until:
+        if job is None or _has_verdict(job) or time.monotonic() > until:
             return job
         await asyncio.sleep(_POLL_SECONDS)
 
 
-def warn_if_missing(job: ReplayJob) -> None:
-    """Warn if a new replay is waiting for a topic, a cluster or an archive that doesn't exist."""
-    if (missing := _describe_missing(job)) is not None:
+def _has_verdict(job: ReplayJob) -> bool:
+    if job.spec.dry_run:
+        return _has_dry_run_result(job, waits=False)
+    return find_condition(job, ConditionType.READY) is not None
+
+
+def warn_if_missing(job: ReplayJob) -> bool:
+    """Warn if a new replay is waiting for a topic, a cluster or an archive that doesn't exist; return whether it is."""
+    missing = _describe_missing(job)
+    if missing is not None:
         print_warnings([f"{job.name} can't start yet: {missing}"])
+    return missing is not None
 
 
 def _describe_missing(job: ReplayJob) -> str | None:
@@ -193,16 +208,13 @@ def confirm_empty_flags(flags: Sequence[str], *, asks: bool) -> bool:
 
 def asks_about_skips(trial: ReplayJob) -> bool:
     """Whether `may_create` will show the plan of this dry run, and ask before records are skipped."""
-    return _may_skip_records(trial.spec.manifest()) and _is_skipping(trial)
+    return may_skip_records(trial.spec.manifest()) and _is_skipping(trial)
 
 
-def _may_skip_records(spec: Mapping[str, Any]) -> bool:
+def may_skip_records(spec: Mapping[str, Any]) -> bool:
     """Whether this is a Rewind that may move positions ahead, past records that nobody has read."""
     rewind = spec.get("rewind")
-    if rewind is None or rewind.get("onlyBack"):
-        return False
-    to = rewind["to"]
-    return bool(to.get("at") != EARLIEST and to.get("shift", 1) > 0)
+    return rewind is not None and may_move_forward(Rewind.model_validate(rewind))
 
 
 def _is_skipping(job: ReplayJob) -> bool:
@@ -227,12 +239,20 @@ def _confirm_skips(job: ReplayJob, body: Mapping[str, Any]) -> bool:
     if is_interactive():
         return typer.confirm(f"Skip {skips}?" if skips else "Create the Rewind anyway?", err=True)
     cause = f"would skip {skips}" if skips else "may skip records"
+    advice = "To accept that, add --yes; to move offsets only backward, add --only-back"
+    if job.spec.rewind.only_forward:  # the next command has a new plan, which may move the group back
+        advice = "To accept that, add --yes, and use --only-forward in case the group reads on"
+    typer.echo(f"{name}: not created, because the group {cause}. {advice}", err=True)
+    return False
+
+
+def print_only_forward_note() -> None:
+    """Print how to keep the direction of a dry run that moves nothing back. The next command makes a new plan."""
     typer.echo(
-        f"{name}: not created, because the group {cause}. To accept that, add --yes; to move offsets only "
-        "backward, add --only-back",
+        "add --only-forward when you run this Rewind. Otherwise, it moves the group back if the group has passed the "
+        "target by then",
         err=True,
     )
-    return False
 
 
 def print_warnings(warnings: Iterable[str]) -> None:
@@ -270,9 +290,13 @@ def _confirm_dead_letters(job: ReplayJob, body: Mapping[str, Any]) -> bool:
         how_to_skip = f"set --from {WAITING}"
     elif group := spec["source"].get("deadLettersOf"):  # group redrive has no --from
         namespace = body["metadata"]["namespace"]
-        how_to_skip = f"first run kubectl sluice group dismiss {group} --through PARTITION:OFFSET -n {namespace}"
+        # Unsent dead letters may lie between the sent ones, so --through would give up too many.
+        how_to_skip = (
+            f"first give up only those with kubectl sluice group dismiss {group} --only POSITIONS -n {namespace}, and "
+            "then add --yes. Each record that was sent has its position in the header sluice-replay-source"
+        )
     else:
-        how_to_skip = "set --from to an offset after them"
+        how_to_skip = "leave them out with a filter or a later --from"
     typer.echo(
         f"{name}: not created, because dead letters may be sent a second time. To accept that, add --yes; to skip "
         f"them, {how_to_skip}",

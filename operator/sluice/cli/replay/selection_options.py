@@ -65,3 +65,13 @@ ReadToEnd = Annotated[
         "--read-to-end", help="If --to is a time, read each partition to its end, so that no late record is missed."
     ),
 ]
+SkipUnroutable = Annotated[
+    bool,
+    typer.Option(
+        "--skip-unroutable",
+        help=(
+            "Skip dead letters whose headers identify no origin, or an origin that the Redrive doesn't include. "
+            "Without this flag, the Redrive fails at the first such record."
+        ),
+    ),
+]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
 from typing import Final
 
 import typer
@@ -14,7 +15,10 @@ from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import print_lines
 from sluice.cli.progress import ProgressBar
 from sluice.cli.replay.expression_error_output import describe_unevaluated
+from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import describe_after_phase
+from sluice.cli.replay.retry_note import print_retry_note
+from sluice.cli.usage_errors_and_suggestions import list_place_flags
 from sluice.kube.client import Kube
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.expression_report import count_unmatched, selects_unevaluated
@@ -30,7 +34,8 @@ _COMPLETED: Final = (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
 def run_watch(name: str, namespace: str | None, context: str | None) -> int:
     """Follow a replay to its end; return exit code 0 if it has succeeded."""
     ended = _watch(name, namespace, context)
-    print_lines(*describe_unevaluated(ended, context), describe_ending(ended))
+    print_lines(*describe_unevaluated(ended, context), add_flag_names(describe_ending(ended)))
+    print_retry_note(ended, shlex.join(list_place_flags(ended.namespace, context)))
     return 0 if has_succeeded(ended) else 1
 
 
@@ -70,9 +75,12 @@ def describe_final_counts(job: ReplayJob) -> str:
     text = status.phase.value if status.phase else "Pending"
     if job.spec.mode is Mode.REWIND:
         return text
-    if status.progress is not None:
-        text += f", {format_count(status.progress.records, 'record')}, {format_count(status.progress.bytes, 'byte')}"
-        progress = status.progress
+    progress = status.progress
+    if progress is not None:
+        text += f", {format_count(progress.records, 'record')}, {format_count(progress.bytes, 'byte')}"
+    if status.start_time and status.completion_time:
+        text += f" in {format_duration((status.completion_time - status.start_time).total_seconds())}"
+    if progress is not None:
         left_out = (
             (count_unmatched(progress, included=selects_unevaluated(job.spec)), "not selected"),
             (progress.unevaluated, "not evaluated"),
@@ -85,8 +93,6 @@ def describe_final_counts(job: ReplayJob) -> str:
             (progress.expired, "offsets deleted before they were copied"),
         )
         text += "".join(f", {number:,} {why}" for number, why in left_out if number)
-    if status.start_time and status.completion_time:
-        text += f" in {format_duration((status.completion_time - status.start_time).total_seconds())}"
     return text
 
 

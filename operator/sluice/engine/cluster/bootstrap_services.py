@@ -32,6 +32,7 @@ from sluice.plan.cluster.bootstrap_services import (
     BootstrapName,
     NameHolder,
     check_provided_certificates,
+    choose_reason,
     explain_withheld_name,
 )
 from sluice.plan.cluster.kafka_container_status import is_serving
@@ -155,7 +156,8 @@ class BootstrapServices:
         if body is None:
             return NameHolder.NOBODY
         if belongs_to_strimzi(body):
-            return NameHolder.STRIMZI
+            # Strimzi's server-side apply leaves Sluice's annotation in place.
+            return NameHolder.STRIMZI_AGAIN if _read_kafka_id(body) == self._kafka_id else NameHolder.STRIMZI
         if not self._objects.is_ours(body):
             return NameHolder.SOMEBODY_ELSE
         if not _is_bootstrap_service(body):
@@ -198,6 +200,6 @@ def _build_condition(listed: Sequence[str], problems: Sequence[Problem], warning
     type_ = ConditionType.BOOTSTRAP_SERVICES_READY
     if problems:
         message = join_sentences([*(problem.message for problem in problems), *warnings])
-        return conditions.make_condition(type_, False, problems[0].reason, message)
+        return conditions.make_condition(type_, False, choose_reason(problems), message)
     message = join_sentences([f"clients can reach the brokers through {name_items('Service', listed)}", *warnings])
     return conditions.make_condition(type_, True, Reason.READY, message)

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from sluice.api.certificates import Subject
+from sluice.api.certificates import NOUNS, FirstExpiry, Subject
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.clients_ca import ClientsIssuer, describe_further_cas
@@ -95,6 +95,18 @@ class ClusterCertificates:
     def node_expiry(self) -> dict[str, datetime]:
         """Expiry of the certificate that each node runs with, by the node's name."""
         return {name: keys.among_peers.not_after for name, keys in self._running.items()}
+
+    def find_first_expiry(self) -> FirstExpiry | None:
+        """The first to expire of the CAs and the nodes' certificates. A renewal counts once the nodes run with it."""
+        name = self._cluster.name
+        of_nodes = [*self.node_expiry.values(), self._ends.get(names.node_tls_secret(name))]
+        return certificates.find_first_expiry(
+            {
+                NOUNS[Subject.CA]: self._ends.get(names.cluster_ca_secret(name)),
+                NOUNS[Subject.CLIENTS_CA]: self._ends.get(names.clients_ca_secret(name)),
+                certificates.NODE_CERTIFICATES: min(filter(None, of_nodes), default=None),
+            }
+        )
 
     def _check(self, name: str, subject: Subject, in_force: Collection[str], *, known: bool) -> None:
         """Raise if the CA in a Secret is refused, unless nodes trust it already (``known``); collect warnings."""

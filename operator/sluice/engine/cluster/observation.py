@@ -117,6 +117,7 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
     leaving_brokers = desired.leaving & desired.broker_ids
     drains = read_drain_requests(cluster.annotations, cluster.status.nodes, desired.staying, leaving_brokers)
     view = _observe_nodes(context, objects, cluster_identity, desired, target, keys)
+    recorded_keys = KeysView(cluster.status.keys, first_expiry=cluster.status.first_expiry)
     return ObservedCluster(
         identity=cluster_identity,
         version=version,
@@ -127,7 +128,7 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
         away=broker_removal_and_transfers.away_since(cluster.status.nodes, desired.staying, None, now),
         settling=has_recent_start(objects, desired.nodes, now),
         problems=[*problems, *desired.problems],
-        keys=keys.view() if has_authorities else KeysView(cluster.status.keys),
+        keys=keys.view() if has_authorities else recorded_keys,
         has_authorities=has_authorities,
         drains=drains,
         removed_ids=accepted.removed_ids,

@@ -73,6 +73,7 @@ from sluice.engine.cluster.step_values import (
 from sluice.engine.cluster.stray_deletion import delete_requested_strays
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.cluster.token_keys import TokenKeys
+from sluice.engine.cluster.tracked_users import TrackedUsers
 from sluice.engine.cluster.upgrade.client_sampler import ClientSampler
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
@@ -138,6 +139,7 @@ class ClusterReconciler:
         self._inventories = InventoryRequests(context)
         self._surveys = KafkaSurveyor(context)
         self._slowed = SlowedUsers(context)
+        self._tracked = TrackedUsers(context)
         self._restores = ClusterRestores(context)
         context.index.subscribe(self._on_index_change)
         probing.report_failing_writes(self._on_failing_writes)
@@ -175,7 +177,7 @@ class ClusterReconciler:
         if is_read_only(cluster):  # also if it is paused, or can't be reached
             self._probing.stop_probe(key)
         if cluster.deleting:
-            if self._slowed.delays_deletion(cluster):
+            if self._slowed.delays_deletion(cluster) or self._tracked.delays_deletion(cluster):
                 return Outcome(requeue_after=SLOWED_USERS_SECONDS)
             await self._forget(key)
 
@@ -183,6 +185,7 @@ class ClusterReconciler:
             if cluster.deleting:
                 await self._data.finalize(cluster)
                 return Outcome()
+            await self._tracked.protect(cluster)
             if cluster.paused:
                 self._sampler.drop_samples(key)
                 await self._data.pause(cluster)
@@ -222,7 +225,8 @@ class ClusterReconciler:
         await self._context.clusters.forget(key)
 
     async def _reconcile_external(self, cluster: Cluster) -> Outcome:
-        await self._slowed.release(cluster)
+        if not self._tracked.need_finalizer(cluster):
+            await self._slowed.release(cluster)
         try:
             await report_external(self._context, cluster, self._surveys, self._restores)
         except ChangedError:

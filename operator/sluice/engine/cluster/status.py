@@ -8,7 +8,7 @@ from datetime import datetime
 from functools import cached_property
 from typing import Final
 
-from sluice.api.base import Condition, ConditionType
+from sluice.api.base import ANNOTATE_COMMAND, Condition, ConditionType
 from sluice.api.cluster import MessagingClusterStatus, NodeStatus
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.node_requests import DrainState
@@ -186,7 +186,7 @@ class ClusterReport:
         message = (
             f"an upgrade ({view.upgrade.what}) was rolled back: {'; '.join(view.upgrade.evidence)}. Sluice doesn't "
             f"try it again until the spec changes. To retry the same upgrade, set the annotation {RETRY_ANNOTATION} "
-            "to a new value"
+            f"to a new value with {ANNOTATE_COMMAND}"
         )
         return [*problems, Problem(Reason.UPGRADE_ROLLED_BACK, message)]
 
@@ -339,6 +339,8 @@ class ClusterReport:
         is_rolling_back = upgrade is not None and upgrade.phase is UpgradePhase.ROLLING_BACK
         # The nodes that never got a failed change aren't current, and won't be restarted.
         left = sum(member.node.why_stale is not None if is_rolling_back else not member.current for member in members)
+        if len(members) == 1:
+            return "the only node is still to be restarted" if left else "the only node has been restarted"
         if not left:
             return "all nodes have been restarted"
         return f"{left} of {format_count(len(members), 'node')} {is_or_are(left)} still to be restarted"
@@ -439,6 +441,7 @@ def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingC
         ca_secret_name=names.ca_cert_secret(cluster.name),
         logins=kafka.identity.logins or None,
         keys=report.observed.keys.status,
+        first_expiry=report.observed.keys.first_expiry,
         upgrade=view.upgrade,
         # The first settings of a new cluster, which has no version yet, change nothing for clients.
         changed_settings={**before.changed_settings, **(kafka.changed_settings if before.version else {})},

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Final
 
-from sluice.api.certificates import NOUNS, KeysStatus, Subject
+from sluice.api.certificates import NOUNS, FirstExpiry, KeysStatus, Subject
 from sluice.api.cluster import MessagingClusterSpec, NodeStatus
 from sluice.api.failover import SickLeader, SickLeaderStop, UncleanElectionRecord
 from sluice.api.node_requests import NodeDrain
@@ -191,6 +191,7 @@ class KeysView:
     problems: Sequence[Problem] = ()
     awaited: Sequence[str] = ()
     again: float = math.inf
+    first_expiry: FirstExpiry | None = None
 
     def with_authorities(
         self,

@@ -17,6 +17,7 @@ from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, Key, find_condition
 from sluice.api.reasons import Reason
 from sluice.api.retention_status import Finding
+from sluice.engine.group.dead_letter_reason_counts import count_reasons
 from sluice.engine.group.lag_reporting import metric_labels
 from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.group.waiting_dead_letters import (
@@ -25,10 +26,12 @@ from sluice.engine.group.waiting_dead_letters import (
     read_ledger_versions,
     recall_progress,
 )
+from sluice.engine.group.waiting_groups import WaitingOffsetsKeeper
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.conditions import format_time, make_condition
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.replays_and_groups import list_declared_groups
 from sluice.engine.runtime.steps import DepartureReason, Reports, StepReport
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, ResultsByKey
@@ -39,6 +42,7 @@ from sluice.kafka.records.records import each_record, headers_of
 from sluice.plan.group import dead_letters, oldest_dead_letter
 from sluice.plan.group.dead_letters import (
     HOUR_SECONDS,
+    LATEST_RECORDS,
     EndsAtTime,
     Offsets,
     WaitingLetters,
@@ -48,23 +52,22 @@ from sluice.plan.group.dead_letters import (
 )
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.oldest_dead_letter import MOST_SEARCHED, OldestSearch
-from sluice.plan.group.start_positions import partitions_of
+from sluice.plan.group.start_positions import group_id, partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import RecordTimes, is_undated
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition, format_by_partition, limit_ranges
 from sluice.plan.ownership import find_owners
 from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource
 from sluice.plan.topic.retention_check_findings import update_finding
 
 REASONS_SECONDS: Final = 60.0
-"""Shortest time between two readings of a topic's reasons."""
+"""Shortest time after which new dead letters cause another reading of a topic's reasons."""
 _WITHIN: Final = ConditionType.DEAD_LETTERS_WITHIN_LIMIT
 _RETAIN: Final = "redrive dead letters sooner, or increase the topic's retention"
 _LAST_SECOND: Final = 253_402_300_799
 """The end of the year 9999; producers may write any timestamp."""
 
 Ranges = Mapping[int, PartitionEnds]
-LATEST_RECORDS: Final = 100
-_PARTITIONS: Final = 10
 _FETCH_BYTES: Final = 512 * 1024
 _MOST_PASSED: Final = 5000
 """Records of one batch that are looked at; the wanted ones may be at its end."""
@@ -77,13 +80,16 @@ class _DeadLetterCache:
 
     topic_id: str
     progress: RedriveProgressReader
+    keeper: WaitingOffsetsKeeper = field(default_factory=WaitingOffsetsKeeper)
     searches: dict[int, OldestSearch] = field(default_factory=dict)
     marks: list[EndsAtTime] = field(default_factory=list)
     batches: dict[tuple[TopicPartition, int], BatchTime | None] = field(default_factory=dict)
     """The first waiting batch of each partition, with the time of the partition's oldest waiting dead letter."""
     reasons: list[str] = field(default_factory=list)
-    read: tuple[object, ...] = ()
-    """Format and offsets that ``reasons`` are of."""
+    read_format: DeadLetterFormat | None = None
+    """The format in which ``reasons`` were read; None if they weren't read yet."""
+    read_offsets: RangesByPartition = field(default_factory=dict)
+    """The offsets that were waiting then."""
     read_at: float = 0.0
 
 
@@ -96,6 +102,8 @@ class _Topics:
     ends: ResultsByKey[TopicPartition, int]
     versions: Mapping[str, int] | None
     """By topic id, the version of its replays in the ledger; None if Sluice may not read the ledger."""
+    group_ids: Mapping[str, Collection[str]]
+    """By topic name, the groups that have their dead letters there, including groups that aren't in this scan."""
 
     def of(self, name: str) -> tuple[TopicDescription, Ranges]:
         """The topic's description and its partitions' offset ranges; raises the error if any couldn't be read."""
@@ -163,20 +171,26 @@ class DeadLettersStep(GroupStep):
             scan.admin.each_latest_offset(places, described.found),
         )
         versions = await read_ledger_versions(self._context, scan, [topic.id for topic in described.found.values()])
-        return _Topics(described, starts, ends, versions)
+        group_ids: dict[str, set[str]] = {}
+        for group in list_declared_groups(self._context, scan.cluster):
+            if group.spec.dead_letters is not None:
+                group_ids.setdefault(group.spec.dead_letters.topic, set()).add(group_id(group))
+        return _Topics(described, starts, ends, versions, group_ids)
 
     async def _report(
         self, scan: GroupScan, observed: ObservedGroup, letters: DeadLetters, topics: _Topics
     ) -> StepReport:
         """Count a group's waiting dead letters, and compare them with its limits.
 
-        A dead letter waits until a Redrive or a dismissal has passed its offset. Dead letters that Kafka deleted before
+        A dead letter waits until a Redrive or a dismissal has handled it. Dead letters that Kafka deleted before
         that are reported as a loss.
         """
         group = observed.group
         topic, ranges = topics.of(letters.topic)
         before = _recall_status(group, topic)
         memory = self._recall_cache(scan, group, topic, before)
+        if topics.versions is not None:
+            await memory.keeper.save(scan, group, topic.name, topics.versions[topic.id])
 
         async def read_progress(firsts: Offsets) -> RedriveProgress:
             # Sluice may not read the ledger, so no Redrive can have run since the status was written.
@@ -188,13 +202,15 @@ class DeadLettersStep(GroupStep):
         newly_deleted = await _count_newly_deleted(before, starts, read_progress)
         progress = await read_progress(starts)
         redriven, waiting_ranges = _split_ranges(ranges, progress.reached)
+        gaps = progress.gaps
 
         # The count uses the records' times, which the first call stores in `memory`.
-        why_unread = await _read_times(scan, memory, topic, waiting_ranges)
-        waiting = await _count_waiting(scan, memory, topic, waiting_ranges)
+        why_unread = await _read_times(scan, memory, topic, waiting_ranges, gaps)
+        waiting = await _count_waiting(scan, memory, topic, waiting_ranges, gaps)
+        left = _subtract_gaps(waiting_ranges, gaps)
         reasons = None
         if not why_unread:
-            reasons, why_unread = await self._reasons(scan, group, memory, topic, waiting_ranges)
+            reasons, why_unread = await self._reasons(scan, group, memory, topic, left)
         self._measure(observed, topic.name, waiting)
 
         deleted = update_finding(before.deleted, newly_deleted, _RETAIN, scan.now)
@@ -206,18 +222,23 @@ class DeadLettersStep(GroupStep):
         if is_rate_incomplete:
             exceeded |= dead_letters.carry_rate_excess(letters, waiting, exceeded_before)
 
+        listed_gaps = limit_ranges(gaps)
         status = DeadLettersStatus(
             topic_id=topic.id,
             starts=[start for _, start in sorted(starts.items())],
             deleted=deleted or before.deleted,
             redriven={str(number): offset for number, offset in sorted(redriven.items())} or None,
-            redriven_by=list(progress.takers) if redriven and progress.takers else None,
+            redriven_ranges=format_by_partition(listed_gaps) or None,
+            unlisted_partitions=sorted(gaps.keys() - listed_gaps.keys()) or None,
+            redriven_by=list(progress.takers) if (redriven or gaps) and progress.takers else None,
             exceeded=exceeded or None,
             oldest=_oldest(memory) if waiting.records else None,
             reasons=reasons or None,
-            report=_answer(group, before, waiting),
+            report=await _answer(scan, group, before, waiting, topic, left if reasons else None),
         )
         note = dead_letters.describe_notes(why_unread, progress.skipper)
+        other_groups = sorted(set(topics.group_ids.get(topic.name, ())) - {group_id(group)})
+        note += dead_letters.describe_sharing(topic.name, other_groups)
         within = self._assess_limits(
             group, letters, waiting, exceeded, note, was_exceeded=bool(exceeded_before), lost=deleted is not None
         )
@@ -240,7 +261,12 @@ class DeadLettersStep(GroupStep):
             self._context.events.publish(group, "Warning", Reason.DEAD_LETTERS_DELETED, message)
 
     async def _reasons(
-        self, scan: GroupScan, group: ConsumerGroup, memory: _DeadLetterCache, topic: TopicDescription, left: Ranges
+        self,
+        scan: GroupScan,
+        group: ConsumerGroup,
+        memory: _DeadLetterCache,
+        topic: TopicDescription,
+        left: RangesByPartition,
     ) -> tuple[list[str] | None, str | None]:
         """Return the most frequent failure reasons of the dead letters in the ``left`` ranges, cached in ``memory``.
 
@@ -256,12 +282,13 @@ class DeadLettersStep(GroupStep):
         if why := explain_hidden_records(scan.cluster, group.namespace, topic.name, owner.namespace if owner else None):
             return None, why
 
-        if all(start == end for start, end in left.values()):
+        if not any(left.values()):
             memory.reasons = []
-            memory.read = ()
+            memory.read_format = None
         elif _are_reasons_outdated(memory, format_, left, now):
             memory.reasons = rank_reasons(await latest_reasons(scan.admin, topic, format_, left), memory.reasons)
-            memory.read = (format_, left)
+            memory.read_format = format_
+            memory.read_offsets = left
             memory.read_at = now
         return memory.reasons, None
 
@@ -312,12 +339,19 @@ class DeadLettersStep(GroupStep):
         return make_condition(_WITHIN, True, Reason.WITHIN_LIMIT, message + note)
 
 
-def _are_reasons_outdated(memory: _DeadLetterCache, format_: DeadLetterFormat, left: Ranges, now: float) -> bool:
-    """Whether the reasons weren't read in this format, or were read a while ago from other dead letters."""
-    if not memory.read:
+def _are_reasons_outdated(
+    memory: _DeadLetterCache, format_: DeadLetterFormat, left: RangesByPartition, now: float
+) -> bool:
+    """Whether the reasons have to be read again.
+
+    That is immediately so if the format has changed, or if some of their dead letters no longer wait. New dead letters
+    may arrive all the time, so they cause a reading only after a while.
+    """
+    if memory.read_format != format_:
         return True
-    read_format, read_ranges = memory.read
-    return read_format != format_ or (read_ranges != left and now - memory.read_at >= REASONS_SECONDS)
+    if any(offsets - left.get(number, NO_OFFSETS) for number, offsets in memory.read_offsets.items()):
+        return True
+    return memory.read_offsets != left and now - memory.read_at >= REASONS_SECONDS
 
 
 def _recall_status(group: ConsumerGroup, topic: TopicDescription) -> DeadLettersStatus:
@@ -340,7 +374,7 @@ async def _count_newly_deleted(
     # The status lists the starts by partition number. A partition that was added since started at offset 0.
     previous_starts = dict.fromkeys(starts, 0) | dict(enumerate(before.starts))
     previous_progress = await read_progress(previous_starts)
-    return dead_letters.count_deleted_unread(previous_starts, previous_progress.reached, starts)
+    return dead_letters.count_deleted_unread(previous_starts, previous_progress.reached, previous_progress.gaps, starts)
 
 
 def _split_ranges(ranges: Ranges, reached: Offsets) -> tuple[dict[int, int], Ranges]:
@@ -355,6 +389,10 @@ def _split_ranges(ranges: Ranges, reached: Offsets) -> tuple[dict[int, int], Ran
     return redriven, left
 
 
+def _subtract_gaps(ranges: Ranges, gaps: RangesByPartition) -> dict[int, OffsetRanges]:
+    return {number: OffsetRanges.between(*ends) - gaps.get(number, NO_OFFSETS) for number, ends in ranges.items()}
+
+
 def _add_loss(within: Condition, topic: str, deleted: Finding | None) -> Condition:
     """The condition to report. Dead letters that were deleted before their redrive take precedence over limits."""
     if deleted is None:
@@ -364,7 +402,7 @@ def _add_loss(within: Condition, topic: str, deleted: Finding | None) -> Conditi
 
 
 async def _read_times(
-    scan: GroupScan, memory: _DeadLetterCache, topic: TopicDescription, waiting_ranges: Ranges
+    scan: GroupScan, memory: _DeadLetterCache, topic: TopicDescription, waiting_ranges: Ranges, gaps: RangesByPartition
 ) -> str | None:
     """Find the time of the oldest waiting dead letter in each partition, and store it in ``memory.batches``.
 
@@ -376,7 +414,7 @@ async def _read_times(
     # Keep only the cached batches of records that are still the first waiting ones in their partitions.
     cached = {first: memory.batches.get(first) for first in first_waiting}
     memory.batches = {first: batch for first, batch in cached.items() if batch and not batch.control}
-    memory.searches = oldest_dead_letter.resume_searches(memory.searches, waiting_ranges)
+    memory.searches = oldest_dead_letter.resume_searches(memory.searches, waiting_ranges, gaps)
 
     unread = {place: start for place, start in first_waiting if (place, start) not in memory.batches}
     try:
@@ -410,14 +448,14 @@ async def _continue_searches(
 
 
 async def _count_waiting(
-    scan: GroupScan, memory: _DeadLetterCache, topic: TopicDescription, waiting_ranges: Ranges
+    scan: GroupScan, memory: _DeadLetterCache, topic: TopicDescription, waiting_ranges: Ranges, gaps: RangesByPartition
 ) -> WaitingLetters:
-    """Count the dead letters in the ranges, and those of them that have arrived within the last hour."""
+    """Count the dead letters in the ranges but not in the gaps, and those of them that arrived in the last hour."""
     now = scan.now.timestamp()
     lags = {}
     for number, ends in waiting_ranges.items():
         first_batch = memory.batches.get((TopicPartition(topic.name, number), ends.start))
-        lags[number] = dead_letters.measure_waiting(ends, first_batch, now)
+        lags[number] = dead_letters.measure_waiting(ends, first_batch, now, gaps.get(number, NO_OFFSETS))
     records = {number: lag.records for number, lag in lags.items() if lag.records}
     ages = [lag.seconds for lag in lags.values()]
 
@@ -427,8 +465,8 @@ async def _count_waiting(
     ends_an_hour_ago = await _find_ends_an_hour_ago(scan, memory.marks[0], topic, records)
     last_hour = 0
     for number, count in records.items():
-        arrived = max(0, waiting_ranges[number].end - ends_an_hour_ago[number])
-        last_hour += min(count, arrived)
+        arrived = OffsetRanges.between(ends_an_hour_ago[number], waiting_ranges[number].end)
+        last_hour += min(count, (arrived - gaps.get(number, NO_OFFSETS)).count)
 
     return WaitingLetters(
         records=sum(records.values()),
@@ -459,20 +497,33 @@ async def _find_ends_an_hour_ago(
     return ends
 
 
-def _answer(group: ConsumerGroup, before: DeadLettersStatus, waiting: WaitingLetters) -> DeadLettersReport | None:
-    """The numbers for ``kubectl sluice group show``, once for each of its requests."""
+async def _answer(
+    scan: GroupScan,
+    group: ConsumerGroup,
+    before: DeadLettersStatus,
+    waiting: WaitingLetters,
+    topic: TopicDescription,
+    readable: RangesByPartition | None,
+) -> DeadLettersReport | None:
+    """The numbers for ``kubectl sluice group show``, once for each of its requests.
+
+    ``readable`` are the waiting offsets, or None if the group's status must show no failure reasons.
+    """
     request = group.annotations.get(REPORT_ANNOTATION)
     if request is None:
         return None
     if before.report is not None and before.report.request == request:
         return before.report
     seconds = None if waiting.seconds is None else int(waiting.seconds)
+    format_ = group.spec.dead_letter_format
+    counts = await count_reasons(scan.admin, topic, format_, readable) if readable and format_ else None
     return DeadLettersReport(
         request=request,
         records=waiting.records,
         seconds=seconds,
         may_be_older=waiting.may_be_older or None,
         last_hour=waiting.last_hour,
+        reason_counts=counts,
     )
 
 
@@ -482,30 +533,35 @@ def _oldest(memory: _DeadLetterCache) -> str | None:
 
 
 async def latest_reasons(
-    admin: KafkaAdmin, topic: TopicDescription, format_: DeadLetterFormat, waiting: Mapping[int, PartitionEnds]
+    admin: KafkaAdmin, topic: TopicDescription, format_: DeadLetterFormat, waiting: RangesByPartition
 ) -> list[str]:
     """Reasons of about `LATEST_RECORDS` dead letters: the latest of the partitions in which most are waiting."""
-    sizes = {number: end - start for number, (start, end) in waiting.items() if end > start}
-    chosen = sorted(sizes, key=lambda number: -sizes[number])[:_PARTITIONS]
-    total = sum(sizes[number] for number in chosen)
-    places = []
-    for number in chosen:
-        share = max(2, LATEST_RECORDS * sizes[number] // total)  # the last offset may be a transaction's marker
-        places.append((TopicPartition(topic.name, number), max(waiting[number].start, waiting[number].end - share)))
+    wanted = {}
+    for number, offsets in dead_letters.choose_reason_reads(waiting):
+        first, _ = offsets.ranges[0]
+        wanted[TopicPartition(topic.name, number), first] = offsets
 
     def read(at: tuple[TopicPartition, int], data: bytes | None) -> list[str]:
-        return list(islice(reasons_in(data or b"", at[1], format_), LATEST_RECORDS))
+        place, _ = at
+        found = reasons_in(data or b"", wanted[at], waiting[place.partition], format_)
+        return list(islice(found, LATEST_RECORDS))
 
-    return [reason for some in await admin.read_at(places, read, _FETCH_BYTES, {topic.name: topic}) for reason in some]
+    results = await admin.read_at(list(wanted), read, _FETCH_BYTES, {topic.name: topic})
+    return [reason for some in results for reason in some]
 
 
-def reasons_in(data: bytes, first: int, format_: DeadLetterFormat) -> Iterator[str]:
-    """The failure reasons in the headers of fetched dead letters, from offset ``first`` on."""
+def reasons_in(data: bytes, wanted: OffsetRanges, waiting: OffsetRanges, format_: DeadLetterFormat) -> Iterator[str]:
+    """The failure reasons in the headers of the fetched dead letters that have the ``wanted`` offsets.
+
+    If these lie beyond the part of a batch that is looked at, other ``waiting`` records of the batch take their place.
+    """
     try:
         for batch in split_batches(memoryview(data), "dead letters"):
-            if not batch.control:
-                records = deque(islice(each_record(batch), _MOST_PASSED), LATEST_RECORDS)
-                wanted = [record for record in records if record.offset >= first] or records
-                yield from (failure_reason(format_, headers_of(record.content)) for record in wanted)
+            if not batch.control and wanted.within(batch.base_offset, batch.next_offset):
+                _, end = wanted.ranges[-1]
+                passed = islice(each_record(batch), _MOST_PASSED)
+                records = deque((one for one in passed if one.offset < end and one.offset in waiting), LATEST_RECORDS)
+                chosen = [record for record in records if record.offset in wanted] or records
+                yield from (failure_reason(format_, headers_of(record.content)) for record in chosen)
     except (CorruptBatchError, IndexError):
         yield UNREADABLE

@@ -41,6 +41,7 @@ from sluice.plan.group.snapshot_schedule import recorded_snapshots
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.ownership import allows_namespace
+from sluice.plan.renames import is_tracked_by_argo_cd
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.times import format_time
 from sluice.plan.topic.changes import kafka_name
@@ -66,7 +67,7 @@ class DeletionStep(GroupStep):
     async def run(self, scan: GroupScan) -> Reports:
         """Record whether each group was created or adopted, and add the finalizer where one is needed."""
         reports: dict[Key, StepReport | Exception] = {observed.key: _report(scan, observed) for observed in scan.groups}
-        lacking = [group for group in scan.resources if _lacks_finalizer(group)]
+        lacking = [group for group in scan.resources if _lacks_finalizer(self._context, group)]
         return reports | await collect_errors(lacking, lambda group: add_finalizer(self._context, group))
 
     async def leave(self, key: Key, group: ConsumerGroup | None, why: DepartureReason) -> None:
@@ -144,9 +145,12 @@ def _deletes(group: ConsumerGroup) -> bool:
     return group.spec.deletion_policy is DeletionPolicy.DELETE
 
 
-def _lacks_finalizer(group: ConsumerGroup) -> bool:
+def _lacks_finalizer(context: Context, group: ConsumerGroup) -> bool:
     # The limits of backpressure are only in the status, which a successor needs even if no operator saw it arrive.
     is_needed = _deletes(group) or group.spec.backpressure is not None
+    # Under Argo CD, every successor arrives after the deletion.
+    body = context.index.get(group.key)
+    is_needed = is_needed or (body is not None and is_tracked_by_argo_cd(body))
     return is_needed and finalizer_of(_KIND) not in group.finalizers
 
 

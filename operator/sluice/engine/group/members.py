@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Final, NamedTuple
@@ -19,7 +20,14 @@ from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import DepartureReason, Reports, StepReport
 from sluice.plan.group.members import Membership, membership_status
-from sluice.plan.group.stuck_partitions import Waits, explain_stuck, find_stuck_partitions, read_stalls, update_stalls
+from sluice.plan.group.stuck_partitions import (
+    Waits,
+    explain_stuck,
+    find_stuck_partitions,
+    note_busy_members,
+    read_stalls,
+    update_stalls,
+)
 from sluice.plan.kafka_types import TopicPartition
 
 _LEAST_INTERVAL: Final = timedelta(minutes=1)
@@ -41,12 +49,16 @@ class _NextRecord(NamedTuple):
 
 @dataclass(slots=True)
 class _LastMembersScan:
-    """The last scan of a group; ``shown`` is a membership, and the status that was found to show it."""
+    """The last scan of a group; ``shown`` is a membership, and the status that was found to show it.
+
+    ``committed`` has the group's offsets, and is kept only while some partition has lag.
+    """
 
     uid: str
     at: datetime
     waits: Waits
     shown: tuple[Membership, MembershipStatus | None] | None = None
+    committed: Mapping[TopicPartition, int] | None = None
     stuck: list[StuckPartition] = field(default_factory=list)
     next_records: dict[_Position, _NextRecord] = field(default_factory=dict)
 
@@ -82,15 +94,18 @@ class MembersStep(GroupStep):
         memory = self._recall(scan, observed.group)
         has_members = observed.membership is not None and not observed.membership.empty
         seconds_with_members = (scan.now - memory.at).total_seconds() if has_members else 0.0
-        memory.waits = update_stalls(
+        waits = update_stalls(
             memory.waits, observed.all_lags, observed.committed, scan.ends, scan.now, seconds_with_members
         )
+        members = observed.membership.members if observed.membership else ()
+        memory.waits = note_busy_members(waits, members, memory.committed, observed.committed, seconds_with_members)
+        memory.committed = dict(observed.committed) if waits else None
         memory.at = scan.now
         memory.stuck = find_stuck_partitions(memory.waits, scan.ends)
 
         next_records = {}
         for stuck in memory.stuck:
-            if stuck.offset is None:
+            if stuck.offset is None or stuck.member_busy:
                 continue
             place, offset = _locate(stuck)
             # A partition that an open transaction blocks has no next record that could be read.

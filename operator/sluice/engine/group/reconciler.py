@@ -23,6 +23,7 @@ from sluice.engine.group.status import StatusWriter
 from sluice.engine.group.step_interface import GroupScan, GroupStep
 from sluice.engine.runtime.bulk import call_each, get_readable
 from sluice.engine.runtime.conditions import write_paused
+from sluice.engine.runtime.deletion_grace import wait_out_graces
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.finalizers import remove_finalizer
 from sluice.engine.runtime.first_steps import (
@@ -33,7 +34,7 @@ from sluice.engine.runtime.first_steps import (
     resolve_cluster,
 )
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
-from sluice.engine.runtime.renames import require_takeover
+from sluice.engine.runtime.renames import list_other_names, require_takeover
 from sluice.engine.runtime.steps import (
     AnyStep,
     DepartureReason,
@@ -108,7 +109,10 @@ class ConsumerGroupReconciler:
 
         results: Results = dict.fromkeys(keys, Outcome())
         results |= refused
-        results |= await self._depart(departures)
+        without_successor = [group for group in due.deleting if not list_other_names(self._context, group.key)]
+        waiting = await wait_out_graces(self._context, without_successor)
+        results |= waiting
+        results |= await self._depart({key: why for key, why in departures.items() if key not in waiting})
         results |= await run_steps(self._steps, scan)
         again = Outcome(requeue_after=REFRESH_SECONDS, in_step=True)
         return results | not_taken_over | {group.key: again for group in scan.resources}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import aclosing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from sluice.api.group_dead_letters import DeadLettersStatus
 from sluice.engine.group.step_interface import GroupScan
@@ -12,6 +12,7 @@ from sluice.engine.runtime.earlier_replays import read_redrives
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import TOPIC_OR_GROUP_DENIED, KafkaRefusedError
 from sluice.plan.group.dead_letters import Offsets
+from sluice.plan.offset_ranges import RangesByPartition, parse_by_partition
 from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource, WaitingStart
 
 
@@ -19,12 +20,14 @@ from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource, Wai
 class RedriveProgress:
     """The offsets before which no dead letter of a topic waits, and the Redrives and dismissals that took them.
 
-    ``skipper`` is the last Redrive that passed over dead letters which it couldn't route.
+    ``skipper`` is the last Redrive that passed over dead letters which it couldn't route. ``gaps`` are the offsets
+    after ``reached`` that don't wait either.
     """
 
     reached: Offsets
     takers: Sequence[str]
     skipper: str | None = None
+    gaps: RangesByPartition = field(default_factory=dict)
 
 
 async def read_ledger_versions(context: Context, scan: GroupScan, ids: Sequence[str]) -> Mapping[str, int] | None:
@@ -41,7 +44,7 @@ async def read_ledger_versions(context: Context, scan: GroupScan, ids: Sequence[
 def recall_progress(status: DeadLettersStatus) -> RedriveProgress:
     """The progress in a group's status. It stays right while Sluice may not read the ledger, as no Redrive can run."""
     reached = {int(number): offset for number, offset in (status.redriven or {}).items()}
-    return RedriveProgress(reached, status.redriven_by or ())
+    return RedriveProgress(reached, status.redriven_by or (), gaps=parse_by_partition(status.redriven_ranges))
 
 
 class RedriveProgressReader:
@@ -69,6 +72,6 @@ class RedriveProgressReader:
                 is_final = is_final and run.is_final_in_ledger
                 # Dead letters wait until their Redrive has ended, so that the status doesn't change with each scan.
                 start.add(replace(run.earlier, copied={}) if run.earlier.open else run.earlier)
-        progress = RedriveProgress(start.find_reached(), start.list_takers(), start.find_skipper())
+        progress = RedriveProgress(start.find_reached(), start.list_takers(), start.find_skipper(), start.find_gaps())
         self._known = (question, progress) if is_final else None
         return progress

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from sluice.api.topic import RETENTION_KEYS
+from sluice.engine.runtime.serving_brokers import list_serving_brokers
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaError, KafkaRefusedError
 from sluice.kafka.feature_support import require_support
@@ -63,7 +64,7 @@ async def observe_held_topics(
     """
     await require_support(admin, READING_SETTINGS)
     described = await admin.each_topic(sorted(names))
-    nodes = await _serving_brokers(admin)
+    nodes = await list_serving_brokers(admin)
     keys = dict.fromkeys(described.found, _KEYS)
     answers = await asyncio.gather(*(admin.each_topic_config(keys, node=node) for node in nodes))
     configs = answers[0]
@@ -121,12 +122,6 @@ async def first_offsets(admin: KafkaAdmin, facts: HoldFacts) -> dict[str, int]:
 def _list_policies(configs: Mapping[str, Mapping[str, ConfigValue]]) -> dict[str, bool]:
     """For each topic, whether its cleanup policy is empty."""
     return {name: has_empty_policy(config) for name, config in configs.items()}
-
-
-async def _serving_brokers(admin: KafkaAdmin) -> Sequence[int | None]:
-    """Ids of the active brokers; ``[None]``, meaning any broker, if none is known."""
-    serving = {broker.id for broker in (await admin.describe_cluster()).active_brokers}
-    return [node for node in await admin.broker_ids() if node in serving] or [None]
 
 
 async def _read_deny_acls(

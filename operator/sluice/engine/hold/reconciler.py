@@ -15,6 +15,7 @@ from sluice.api.topic import CLEANUP_POLICY
 from sluice.engine.hold.audit import audit_hold_end, audit_hold_start
 from sluice.engine.hold.deletion_guard import DeletionPolicyGuard
 from sluice.engine.hold.observation import HoldObservation, first_offsets, observe_held_topics
+from sluice.engine.hold.policy_resets import PolicyResetRecorder
 from sluice.engine.hold.refusal import find_hold_refusal
 from sluice.engine.hold.status import report_hold, report_hold_end, write_hold_memory
 from sluice.engine.runtime.audited_holds import read_holds_in_force, read_previous_policies
@@ -32,6 +33,7 @@ from sluice.kube.errors import KubeError
 from sluice.plan.external_kafka_capabilities import explain_ignored_acls
 from sluice.plan.hold.deletion_guard import POLICY, protection_of
 from sluice.plan.hold.held_topics import held_topic_names
+from sluice.plan.hold.messages import describe_policy_resets
 from sluice.plan.hold.release import explain_lost_hold, find_hold_end
 from sluice.plan.hold.steps import HoldMemory, HoldState, HoldStep, has_empty_policy, next_hold_step
 from sluice.plan.kafka_types import AclBinding
@@ -57,6 +59,7 @@ class RetentionHoldReconciler:
         self._context = context
         self._lanes: dict[Key, str] = {}
         self._policy_guard = DeletionPolicyGuard(context)
+        self._resets = PolicyResetRecorder(context)
         self._why_no_acls: dict[Key, str] = context.index.make_cluster_cache()
         """Clusters in which Deny ACLs for ``User:*`` would apply to Sluice, too, with the reason."""
         context.index.subscribe(self._on_index_change)
@@ -139,7 +142,7 @@ class RetentionHoldReconciler:
         if is_read_only(cluster):
             changes = ["apply, monitor and end the RetentionHolds of this cluster"]
             raise WaitingError(Reason.READ_ONLY, describe_pending_changes(changes), retry_after=_RETRY_SECONDS)
-        sync = HoldSync(self._context, cluster, admin, self._policy_guard, self._why_no_acls)
+        sync = HoldSync(self._context, cluster, admin, self._policy_guard, self._resets, self._why_no_acls)
         await sync.run()
         return sync
 
@@ -164,6 +167,7 @@ class HoldSync:
     cluster: Cluster
     admin: KafkaAdmin
     policy_guard: DeletionPolicyGuard
+    resets: PolicyResetRecorder
     why_no_acls: dict[Key, str]
     now: datetime = field(init=False)
     holds: Sequence[RetentionHold] = field(init=False)
@@ -184,6 +188,7 @@ class HoldSync:
             self.now = self.context.clock()
             await self._observe()
             if self.observed.agreed and not await self._follow_restore():
+                await self._record_resets()
                 await self._refuse_new_holds()
                 await self._inherit_policies()
                 await self._audit_ends()
@@ -204,10 +209,13 @@ class HoldSync:
 
         ``starts`` has the sum of the first offsets of each topic's partitions.
         """
+        hold = next((hold for hold in self.holds if hold.key == key), None)
+        if hold is not None and find_hold_end(hold, self.now) is None:
+            hold = await self.resets.confirm(hold, self.admin)
+            self._raise_refused_repair(hold)
         error = self.refused.get(key) or self.unrecorded.get(key) or self.failed.get(key)
         if error is not None:
             raise error
-        hold = next((hold for hold in self.holds if hold.key == key), None)
         if hold is None:
             return Outcome()
         end = find_hold_end(hold, self.now)
@@ -222,6 +230,14 @@ class HoldSync:
         if hold.status.held_since is None:
             await audit_hold_start(self.context, self.cluster, self.admin, hold)
         return await report_hold(self.context, self.cluster.key, hold, self.observed, starts, self.policy_error)
+
+    def _raise_refused_repair(self, hold: RetentionHold) -> None:
+        """Report a hold whose reset Kafka doesn't let Sluice repair as broken, so that its alert fires."""
+        error = self.failed.get(hold.key)
+        resets = describe_policy_resets(hold)
+        if resets and isinstance(error, KafkaRefusedError):
+            message = f"{resets}. Sluice can't empty the setting again: {error.message}"
+            raise KafkaRefusedError(Reason.HOLD_BROKEN, message, code=error.code)
 
     async def _observe(self) -> None:
         """Read the held topics and their Deny ACLs into ``self.observed``, and note if ACLs can't be used.
@@ -264,6 +280,10 @@ class HoldSync:
 
         self.failed |= await collect_errors(moved, write_ids)
         return bool(moved)
+
+    async def _record_resets(self) -> None:
+        for hold in self.holds:
+            await self.resets.record(self.cluster.key, hold, self.observed.facts, self.now)
 
     async def _refuse_new_holds(self) -> None:
         """Check each new hold once, before anything is changed for it, and record it in ``refused`` or ``failed``.
@@ -399,14 +419,14 @@ class HoldSync:
                 raise error
 
     def _warn_of_repair(self, name: str) -> None:
-        """Publish a warning Event for each active hold of a topic whose ``cleanup.policy`` somebody has changed."""
+        """Publish a warning Event for each further reset of a broken hold, which shows that its cause remains."""
         message = (
             f"{CLEANUP_POLICY} of topic {name} was changed although the topic is held. Sluice is resetting the policy "
             "to an empty value, which stops all deletion, but Kafka may have deleted records in the meantime"
         )
         for hold in self._list_holds():
-            is_in_place = hold.status.held_since is not None and find_hold_end(hold, self.context.clock()) is None
-            if is_in_place and name in hold.spec.topics:
+            is_broken = any(condition.reason == Reason.HOLD_BROKEN for condition in hold.status.conditions)
+            if is_broken and name in hold.status.policy_reset_at:
                 self.context.events.publish(hold, "Warning", Reason.HOLD_BROKEN, message)
 
     def _bodies(self) -> Sequence[Body]:

@@ -19,6 +19,7 @@ from sluice.engine.replay.identity import run_name_of
 from sluice.engine.workers.listener_choice import AccessRoutes
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.frozen_plan import topic_plans
+from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.plan_input import milliseconds_or_none
 from sluice.plan.replay.planning.selection import replay_mark
 from sluice.plan.replay.planning.target import map_partitions, origin_prefix, position_topics
@@ -92,6 +93,7 @@ def build_assignment(
         left=tuple(plan.sharing.left) if plan.sharing else (),
         skip_expired=job.spec.source.on_expired is OnExpired.SKIP,
         leader_epochs=tuple(leader_epochs),
+        gaps=read_gaps(plan),
     )
 
 

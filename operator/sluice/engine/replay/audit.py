@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 from dataclasses import replace
+from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.objects import ReplayJob
@@ -45,6 +46,7 @@ _AUDITED_PLAN_FIELDS: Final = {
     "dead_letter_topic_id",
     "topics",
     "destinations",
+    "gaps",
     "from_time",
     "to_time",
     "residency",
@@ -172,9 +174,7 @@ class ReplayAudit:
         through a disk failure or a manual change. ``never_began`` means that the ledger proves that no worker ran. In
         that case, a start in the audit log is ignored, because it is recorded before the workers start.
         """
-        admin = await self._context.clusters.connect(destination_cluster(job.spec), job.namespace)
-        facts = await AuditLog(admin, self._context.fence).read_run(f"{job.namespace}/{job.name}", run_name_of(job))
-        times = {fact["fact"]: fact["at"] for fact in facts}
+        times = {fact["fact"]: fact["at"] for fact in await self._read_run(job)}
         for fact, words in _FINAL_FACTS.items():
             if fact in times and not (never_began and fact is AuditFact.STARTED):
                 return (
@@ -183,6 +183,14 @@ class ReplayAudit:
                     "duplicate records. To run it anyway, delete this ReplayJob and apply it with another spec.runId"
                 )
         return None
+
+    async def find_first_time(self, job: ReplayJob) -> datetime | None:
+        """The time of the first entry of any object with this name and spec; None if there is no entry."""
+        return min((datetime.fromisoformat(fact["at"]) for fact in await self._read_run(job)), default=None)
+
+    async def _read_run(self, job: ReplayJob) -> list[dict[str, Any]]:
+        admin = await self._context.clusters.connect(destination_cluster(job.spec), job.namespace)
+        return await AuditLog(admin, self._context.fence).read_run(f"{job.namespace}/{job.name}", run_name_of(job))
 
     async def _write(self, job: ReplayJob, *entries: AuditEntry) -> None:
         """Write entries to the audit log of the replay's target cluster, unless it is a dry run or all are written."""

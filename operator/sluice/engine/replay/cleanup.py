@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Mapping
 from functools import partial
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode, ReplayPhase, ReplayProgress
+from sluice.api.replay_plan import Place
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.clusters import worker_clusters
 from sluice.engine.replay.identity import ledger_key_of, objects_of, positions_of, run_name_of
@@ -26,7 +28,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.read_only import says_read_only
 from sluice.plan.replay.parallelism_change import producer_count
-from sluice.plan.replay.progress import final_progress
+from sluice.plan.replay.progress import CommittedPosition, final_progress
 from sluice.plan.replay.suspend_resume_cancel import apply_control_tokens, wanted_state
 from sluice.plan.replay.time_to_live import outlives_ttl
 from sluice.plan.times import format_time
@@ -116,7 +118,7 @@ async def _revoke_in_cluster(context: Context, job: ReplayJob, side: WorkerClust
     is_unfinished = side.commits and job.status.phase not in ENDED
     if is_unfinished:
         # The cancellation is recorded first. If the namespace is being deleted, the later steps may never run.
-        await _enter_cancelled(context, job, admin, None)
+        await _enter_cancelled(context, job, admin, None, {})
     secret = await context.kube.get("v1", "Secret", job.namespace, secret_name)
     try:
         await revoke_credentials(admin, run_name_of(job), cluster, secret)
@@ -162,19 +164,25 @@ async def _record_deletion(context: Context, job: ReplayJob, admin: KafkaAdmin) 
     The entries include the final progress, so they are written only now that no worker advances it.
     """
     measured = None
+    positions: Mapping[Place, CommittedPosition] = {}
     if job.status.plan is not None:
-        measured = final_progress(job.status.plan, await positions_of(admin, job), context.clock())
-    await _enter_cancelled(context, job, admin, measured)
+        positions = await positions_of(admin, job)
+        measured = final_progress(job.status.plan, positions, context.clock())
+    await _enter_cancelled(context, job, admin, measured, positions)
     if job.spec.mode is Mode.REDRIVE and measured is not None:
         ledger = context.ledgers.open(admin)
         entry = await ledger.read(ledger_key_of(job))
         if entry is not None:
-            await enter_stop(ledger, entry, measured)
+            await enter_stop(ledger, entry.with_handled(positions), measured)
     await ReplayAudit(context).record_deletion(job, measured or job.status.progress)
 
 
 async def _enter_cancelled(
-    context: Context, job: ReplayJob, admin: KafkaAdmin, measured: ReplayProgress | None
+    context: Context,
+    job: ReplayJob,
+    admin: KafkaAdmin,
+    measured: ReplayProgress | None,
+    positions: Mapping[Place, CommittedPosition],
 ) -> None:
     """Record a deleted object's requested cancellation in the ledger, so that the replay can't be started again.
 
@@ -189,4 +197,6 @@ async def _enter_cancelled(
     needs_counts = measured is not None and entry.state is LedgerState.CANCELLED and entry.uid == job.uid
     if needs_counts or entry.state in (LedgerState.PLANNED, LedgerState.STARTED):
         at = format_time(context.clock())
+        if measured is not None:
+            entry = entry.with_handled(positions)
         await ledger.write(entry.with_outcome(LedgerState.CANCELLED, job.uid, at, measured))

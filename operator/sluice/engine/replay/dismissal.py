@@ -15,8 +15,9 @@ from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.approval import check_approvals
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.clusters import ReplayClusters
+from sluice.engine.replay.dismissed_markers import find_following_markers
 from sluice.engine.replay.identity import ledger_key_of
-from sluice.engine.replay.planning.changed_spec import find_waiting_start, require_no_rival
+from sluice.engine.replay.planning.changed_spec import find_waiting_start, require_no_rival_among
 from sluice.engine.replay.step import ReplayPass
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.errors import WaitingError
@@ -25,14 +26,17 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.replays_and_groups import list_dead_letter_groups, list_dead_letter_origins
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.replay import dismissal, status_messages
 from sluice.plan.replay.planning.frozen_plan import empty_plan
-from sluice.plan.replay.planning.range import partition_numbers
+from sluice.plan.replay.planning.gaps import explain_too_many_gaps, list_planned_offsets
 from sluice.plan.replay.state_machine import ReplayState
 from sluice.plan.replay.status_messages import ReplayReport, report_refused
-from sluice.plan.restore.replays_with_old_offsets import explain_previous_offsets, has_offset_bound
+from sluice.plan.restore.replays_with_old_offsets import (
+    explain_previous_offsets,
+    explain_previous_positions,
+    has_offset_bound,
+)
 from sluice.plan.stored_warnings import with_warnings
 from sluice.plan.times import format_time
 
@@ -68,9 +72,15 @@ async def plan(job: ReplayJob, current: ReplayPass) -> ReplayReport:
         return report_refused(why)
     group = _get_group(context, job)
     planned = await _make_plan(context, current.kafkas.target, job, topic, group)
+    if isinstance(planned, str):
+        return report_refused(planned)
     if not job.spec.dry_run:
+        entry = replace(current.entry, plan=planned, group_topics=tuple(group.spec.topics))
+        if job.spec.source.positions is not None:
+            markers = await find_following_markers(current.kafkas.target, topic, list_planned_offsets(planned))
+            entry = entry.with_chosen_dismissal(planned, markers)
         await read_fresh(context, job)
-        await current.ledger.write(replace(current.entry, plan=planned, group_topics=tuple(group.spec.topics)))
+        await current.ledger.write(entry)
         await ReplayAudit(context).record_plan(job, planned)
     return status_messages.report_planned(
         job, dismissal.describe_dismissal_plan(job, planned), planned.warnings, plan=planned
@@ -103,31 +113,37 @@ async def _explain_outdated_request(job: ReplayJob, current: ReplayPass, topic: 
         why := await ReplayAudit(context).explain_lost_entry(job, never_began=current.never_began)
     ):
         return why
-    if not has_offset_bound(job.spec.source.range):
+    if job.spec.source.positions is None and not has_offset_bound(job.spec.source.range):
         return None
     restored = await context.restores.read(cluster_key(job.spec.cluster_ref, job.namespace))
-    return explain_previous_offsets(job, {topic.name: topic.id}, restored)
+    why = explain_previous_offsets(job, {topic.name: topic.id}, restored)
+    if why is not None or job.spec.source.positions is None or not restored.previous_ids(topic.id):
+        return why
+    return explain_previous_positions(topic.name, await ReplayAudit(context).find_first_time(job), restored)
 
 
 async def _make_plan(
     context: Context, admin: KafkaAdmin, job: ReplayJob, topic: TopicDescription, group: ConsumerGroup
-) -> ReplayPlan:
-    """Plan to give up the group's waiting dead letters, which start where earlier Redrives and dismissals stopped.
+) -> ReplayPlan | str:
+    """Plan to give up the requested dead letters as far as they wait for the group, or return the reason to refuse.
 
     Raise `WaitingError` if another ReplayJob has some of these dead letters in its plan.
     """
-    places = [TopicPartition(topic.name, number) for number in partition_numbers(job.spec.source.range, topic)]
+    places = [TopicPartition(topic.name, number) for number in dismissal.list_dismissed_partitions(job.spec, topic)]
     firsts = {place.partition: offset for place, offset in (await admin.earliest_offsets(places)).items()}
     ends = {place.partition: offset for place, offset in (await admin.stable_offsets(places)).items()}
+    if why := dismissal.explain_missing_position(job.spec, ends):
+        return why
     start = await find_waiting_start(context, admin, job, topic.id, group.spec.topics, firsts)
-    reached = start.find_reached()
-    waiting = {n: PartitionEnds(min(end, max(firsts[n], reached[n])), end) for n, end in ends.items()}
-    planned = dismissal.plan_dismissal(job.spec, topic, waiting, context.clock())
-    require_no_rival(start, {part.partition: part.end for part in planned.partitions})
+    planned = dismissal.plan_dismissal(job.spec, topic, start.find_waiting(ends), ends, context.clock())
+    if why := explain_too_many_gaps(planned):
+        return why
+    require_no_rival_among(start, list_planned_offsets(planned))
     cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
     groups_of_topic = list_dead_letter_groups(context, cluster, topic.name)
     sharing_warnings = dismissal.list_sharing_warnings(topic.name, group, groups_of_topic)
-    return with_warnings(planned, [*sharing_warnings, *start.warn_of_takers(ends)])
+    position_warnings = dismissal.list_position_warnings(job.spec, planned)
+    return with_warnings(planned, [*sharing_warnings, *position_warnings, *start.warn_of_takers(ends)])
 
 
 async def approve(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:

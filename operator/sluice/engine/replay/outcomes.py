@@ -61,6 +61,7 @@ async def complete_replay(job: ReplayJob, current: ReplayPass) -> ReplayReport:
         # Kafka deletes the positions with their topic, which may have happened meanwhile. The next pass tells that.
         return ReplayReport(requeue_after=_READ_AGAIN_SECONDS)
     measured, _ = measure_progress(plan, positions, None, context.clock())
+    current.entry = current.entry.with_handled(positions)
     await _enter_end(job, current, LedgerState.COMPLETED, measured)
     return status_messages.report_completed(job, plan, measured)
 
@@ -107,7 +108,7 @@ async def fail_replay(job: ReplayJob, current: ReplayPass, decision: ReplayDecis
         if is_copy_complete(plan, positions):
             return await complete_replay(job, current)
         measured = final_progress(plan, positions, context.clock())
-        await enter_stop(current.ledger, current.entry, measured)
+        await enter_stop(current.ledger, current.entry.with_handled(positions), measured)
     return status_messages.report_failed(
         decision.reason, describe_replay_failure(decision), measured or job.status.progress
     )
@@ -130,6 +131,8 @@ async def cancel_replay(job: ReplayJob, current: ReplayPass) -> ReplayReport:
         return await complete_replay(job, current)
     measured = final_progress(plan, positions, context.clock())
     if entry.state is not LedgerState.CANCELLED:
+        if measured is not None:  # after the positions have expired, only the entry has the handled offsets
+            current.entry = entry.with_handled(positions)
         entry = await _enter_end(job, current, LedgerState.CANCELLED, measured)
     plan_or_none = plan if plan.partitions else None
     if wanted_state(job.status.control) is Wanted.REVOKE:
@@ -150,9 +153,9 @@ async def show_cancellation(job: ReplayJob, current: ReplayPass) -> ReplayReport
     entry = current.entry
     if entry.successor is not None:
         missing = await describe_uncopied(current.context, current.kafkas.target, job, entry)
-        return status_messages.report_successor(entry.plan, entry.at, missing)
+        return status_messages.report_successor(job, entry.plan, entry.at, entry.counts.records, missing)
     return status_messages.report_cancelled_before(
-        entry.plan if entry.plan.partitions else None, entry.at, entry.counts.records
+        job, entry.plan if entry.plan.partitions else None, entry.at, entry.counts.records
     )
 
 
@@ -176,7 +179,7 @@ async def show_completion(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     why = await _explain_recreated_topics(current, job, entry) or entry.refusal
     if why is not None:
         return status_messages.report_refused(why)
-    return status_messages.report_completed_before(entry.plan, entry.at, entry.counts.records)
+    return status_messages.report_completed_before(job, entry.plan, entry.at, entry.counts.records)
 
 
 async def _explain_recreated_topics(current: ReplayPass, job: ReplayJob, entry: LedgerEntry) -> str | None:

@@ -18,6 +18,7 @@ from sluice.engine.replay.clusters import connect_kafkas, worker_clusters
 from sluice.engine.replay.deleted_targets import find_deleted_target
 from sluice.engine.replay.disallowed_by_cluster import ClusterStop, RefusedNamespaces, stop_if_read_only
 from sluice.engine.replay.identity import objects_of
+from sluice.engine.replay.planning.changed_spec import RivalReplayError
 from sluice.engine.replay.rewind.keep_offsets_in_range import keep_group_in_range
 from sluice.engine.replay.rewind.steps import (
     RewindSteps,
@@ -34,11 +35,18 @@ from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.tenants import find_tenant_error
+from sluice.engine.runtime.waiting_groups import save_waiting_offsets
 from sluice.engine.workers.jobs import delete_worker_job
 from sluice.kafka.errors import KafkaUnreachableError, name_cluster_in_errors
 from sluice.plan.replay.planning.target import is_cross_cluster
 from sluice.plan.replay.state_machine import ReplayAction, next_action, state_of, wish_of
 from sluice.plan.replay.status_messages import ReplayReport
+
+
+def _ends_dead_letters(job: ReplayJob, report: ReplayReport) -> bool:
+    """Whether a report is the end of a Redrive or a dismissal that may have handled dead letters."""
+    has_run = report.phase in (ReplayPhase.COMPLETED, ReplayPhase.FAILED, ReplayPhase.CANCELLED)
+    return has_run and job.spec.mode in (Mode.REDRIVE, Mode.DISMISS) and not job.spec.dry_run
 
 
 class ReplayJobReconciler:
@@ -155,6 +163,11 @@ class ReplayJobReconciler:
             report, message = outage
             await self._store(latest, report)
             raise KafkaUnreachableError(message, code=error.code) from error
+        except RivalReplayError as error:
+            if not job.spec.dry_run:
+                raise
+            # Somebody is waiting for this plan. The reason lets the command or the dashboard stop waiting and say why.
+            raise WaitingError(Reason.WAITING_FOR_REPLAY, error.message, error.retry_after) from error
         except ArchiveError as error:
             reason, message = explain_archive_error(error)
             raise WaitingError(
@@ -262,11 +275,18 @@ class ReplayJobReconciler:
         for step in steps:
             report = await step(job, current)
             if report is not None:
+                if isinstance(current, ReplayPass) and _ends_dead_letters(job, report):
+                    await self._save_waiting_offsets(job, current)
                 job = await self._store(job, report)
                 outcome = Outcome(report.requeue_after)
                 if not report.goes_on:
                     break
         return outcome
+
+    async def _save_waiting_offsets(self, job: ReplayJob, current: ReplayPass) -> None:
+        """Commit the first waiting dead letters, so that each restore point after the reported end contains them."""
+        cluster = self._context.clusters.resolve(job.spec.cluster_ref, job.namespace)
+        await save_waiting_offsets(self._context, cluster, current.kafkas.target, job.spec.source.topic, job)
 
     async def _store(self, job: ReplayJob, report: ReplayReport | None) -> ReplayJob:
         return job if report is None else await store_report(self._context, job, report)

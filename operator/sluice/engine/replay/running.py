@@ -203,7 +203,7 @@ class RunningReplays:
             # Without confirmations, the entry differs from the spec, so that it is written below.
             entry = replace(entry, state=LedgerState.STARTED, plan=begun, confirmations=None)
         if entry.stopped_at and await _can_continue(job, current):  # its positions will move on
-            entry = replace(entry, stopped_at=(), counts=NOTHING)
+            entry = replace(entry, stopped_at=(), counts=NOTHING, handled={})
             await current.ledger.write(entry)
         confirmations = hash_confirmations(job.spec)
         if entry.confirmations != confirmations:

@@ -15,6 +15,7 @@ from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.engine.restore.revocations import follow_revocations
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.restore.targets import apply_final_settings
+from sluice.engine.restore.waiting_dead_letters import carry_waiting_start, skip_markers, warn_of_restored_dead_letters
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.user.acls_and_quotas import set_placeholder
@@ -42,6 +43,7 @@ from sluice.plan.restore.progress import (
 )
 from sluice.plan.restore.superseded import warn_of_superseded
 from sluice.plan.restore.targets import warn_of_further_gaps
+from sluice.plan.restore.waiting_dead_letters import WaitingAtPoint, find_waiting_in_plan
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.standby.started import is_standby
 from sluice.plan.text import join_some, name_items
@@ -123,10 +125,12 @@ async def finish_restore(
     positions: Positions,
     *,
     is_forced: bool = False,
+    waiting: WaitingAtPoint | None = None,
 ) -> list[str]:
     """Make the restored topics, which are the ``existing`` ones, ready for use. Returns the warnings.
 
     If the end ``is_forced``, a step that Kafka rejects only causes a warning, as it does for an abandoned restore.
+    A standby's plan has no groups, so it passes the first ``waiting`` dead letters separately.
     """
     plan = record.plan
     is_abandoned = is_forced or current.cluster.spec.restore_from is None
@@ -144,13 +148,16 @@ async def finish_restore(
 
     topics = [topic for topic in plan.topics if topic.name in existing]
     restored = list_restored_topics(plan, {name: topic.id for name, topic in existing.items()}, record.status)
+    groups = translate_groups(plan, positions, existing)
+    waiting = waiting or find_waiting_in_plan(plan, groups, is_complete=not is_abandoned)
+    if not is_forced:  # a forced end must not wait for brokers
+        waiting = await skip_markers(current.admin, plan, waiting)
     await run("restore revocations and holds", _restore_markers(current, record))
     if is_forced and list_leaderless(topic for name, topic in existing.items() if name == ledger.TOPIC):
         warnings.append(_UNCHANGED_LEDGER)
     else:
-        await run("update the ledger", _update_ledger(current, plan, restored, positions))
+        await run("update the ledger", _update_ledger(current, plan, restored, positions, waiting))
     await run("look for deletion windows", _warn_of_windows(current, topics))
-    groups = translate_groups(plan, positions, existing)
     await run("set the groups' offsets", commit_restored_groups(current, groups, list_group_metadata(plan)))
     await run("apply the topics' settings", apply_final_settings(current, plan, existing))
     return warnings
@@ -174,19 +181,28 @@ async def commit_restored_groups(
 
 
 async def _update_ledger(
-    current: RestorePass, plan: RestorePlan, restored: RestoredTopics, positions: Positions
-) -> None:
-    """Let the replays that had begun count for the restored topics, and end those that were under way."""
+    current: RestorePass, plan: RestorePlan, restored: RestoredTopics, positions: Positions, waiting: WaitingAtPoint
+) -> list[str]:
+    """Let the replays that had begun count for the restored topics, and end those that were under way.
+
+    Return the warning about dead letters that wait again.
+    """
     replays = Ledger(current.admin, current.context.fence)
     new_ids = restored.new_ids
     ends = _list_ends_by_previous_id(plan, positions)
     found = replays.find_replays({*new_ids, *new_ids.values()})
     entries = [replay.entry async for replay in found if isinstance(replay, KnownReplay) and _has_copied(replay)]
+    updated = []
     for entry in entries:
         moved = move_replay_plan(entry.plan, new_ids, ends)
-        if moved != entry.plan:
-            marked = _mark_affected_replay(entry, plan, restored)
-            await replays.write(replace(marked, plan=moved, positions=(), restored=True))
+        if moved == entry.plan:
+            updated.append(entry)
+            continue
+        marked = _mark_affected_replay(entry, plan, restored)
+        marked = replace(marked, plan=moved, positions=(), handled={}, restored=True)
+        updated.append(carry_waiting_start(entry, marked, plan, waiting))
+        await replays.write(updated[-1])
+    return warn_of_restored_dead_letters(current, updated, plan, restored)
 
 
 def _list_ends_by_previous_id(plan: RestorePlan, positions: Positions) -> dict[PartitionId, int]:

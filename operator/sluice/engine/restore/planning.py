@@ -31,6 +31,7 @@ from sluice.plan.archive.open_transaction_delays import refer_to_unaffected_poin
 from sluice.plan.archive.writer_full_copy_decisions import find_compacted_topics, is_restorable
 from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
+from sluice.plan.replay.planning.waiting_groups import omit_waiting_groups
 from sluice.plan.restore import frozen_plan
 from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.restore.description import list_approved_fields
@@ -226,7 +227,7 @@ async def _draft_plan(current: RestorePass, spec: RestoreFrom, source: _RestoreS
         needed_approvals = approvals_for(context, cluster, names)
     else:
         needed_approvals = apply_restore_policies(current, source.archive, names)
-    if plan.groups:
+    if omit_waiting_groups(plan.groups):
         warnings += warn_of_restored_groups(find_at_most_once_topics(context, cluster, names))
     return _DraftPlan(replace(plan, warnings=warnings), coverage, held_topics, needed_approvals)
 
@@ -399,7 +400,7 @@ def _describe_plan(plan: RestorePlan, doubts: Sequence[str], facts: Mapping[str,
         commit=plan.commit,
         point_time=format_ms(plan.point_ms),
         topics=sum(not topic.is_journal for topic in plan.topics),
-        groups=len(plan.groups),
+        groups=len(omit_waiting_groups(plan.groups)),
         warnings=[*plan.warnings, *doubts],
         **facts,
     )

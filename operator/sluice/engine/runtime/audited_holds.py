@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import Any, Final
 
+from sluice.api.objects import Key
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
@@ -25,6 +27,16 @@ async def read_previous_policies(context: Context, admin: KafkaAdmin) -> dict[st
     """The ``cleanup.policy`` that each held topic had before its hold, as far as the audit log records it."""
     starts = await _read_starts(context, admin)
     return {name: policy for entry in starts for name, policy in entry.get(POLICIES, {}).items() if policy}
+
+
+async def read_hold_ends(context: Context, admin: KafkaAdmin, hold: Key) -> list[datetime]:
+    """The times at which a hold with this namespace and name was released or expired, according to the audit log.
+
+    Raises:
+        KafkaError: the log can't be read now.
+    """
+    entries = await context.audit.read(admin, (AuditFact.HOLD_RELEASED, AuditFact.HOLD_EXPIRED))
+    return [datetime.fromisoformat(entry["at"]) for entry in entries if entry["job"] == f"{hold.namespace}/{hold.name}"]
 
 
 async def _read_starts(context: Context, admin: KafkaAdmin) -> list[dict[str, Any]]:

@@ -12,11 +12,19 @@ from sluice.api.objects import KINDS, AnyResource, Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import ResourceT, call_each, collect_errors
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, WaitingError
-from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty, namespace_stays, remove_finalizer
+from sluice.engine.runtime.finalizers import (
+    DueCleanup,
+    cleanup_duty,
+    is_awaited_by_cluster,
+    namespace_stays,
+    remove_finalizer,
+)
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.late_requests import deletion_deadline
 from sluice.plan.settings.deleted_cluster_messages import describe_manual_undo
+from sluice.plan.text import join_sentences
+from sluice.plan.user.renames import describe_remaining_logins
 
 logger = logging.getLogger(__name__)
 
@@ -79,13 +87,18 @@ async def _find_duties(
     context: Context, cluster: Key, resources: Sequence[ResourceT]
 ) -> tuple[dict[Key, DueCleanup], Errors]:
     """The cleanup that each object owes, which depends on its namespace, and the errors where that isn't known."""
-    namespaces = sorted({resource.namespace for resource in resources})
-    answers = await call_each(namespaces, lambda namespace: cleanup_duty(context, cluster, namespace))
-    by_namespace = dict(zip(namespaces, answers, strict=True))
+
+    async def find_duty(case: tuple[str, bool]) -> DueCleanup:
+        namespace, is_awaited = case
+        return await cleanup_duty(context, cluster, namespace, is_awaited=is_awaited)
+
+    case_of = {resource.key: (resource.namespace, is_awaited_by_cluster(resource)) for resource in resources}
+    cases = sorted(set(case_of.values()))
+    answers = dict(zip(cases, await call_each(cases, find_duty), strict=True))
     duties = {}
     errors: Errors = {}
     for resource in resources:
-        answer = by_namespace[resource.namespace]
+        answer = answers[case_of[resource.key]]
         if isinstance(answer, Exception):
             errors[resource.key] = answer
         else:
@@ -136,6 +149,8 @@ def _warn_of_leftovers(context: Context, cluster: Key, resource: ResourceT, *, r
                 ". Its Secret also remains. If Sluice runs the cluster, it removes the Kafka user and the Secret "
                 "when the cluster is recreated"
             )
+    if resource.key.kind == "User" and (remaining := describe_remaining_logins(resource)):
+        message = join_sentences([message, remaining])
     logger.warning("%s: %s", resource.key, message)
     context.events.publish(resource, "Warning", KINDS[resource.key.kind].kept_event, message)
 

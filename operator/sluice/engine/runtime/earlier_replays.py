@@ -16,6 +16,7 @@ from sluice.journal.ledger import KnownReplay, LedgerEntry, LedgerState
 from sluice.journal.replay_positions import read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.handled_dead_letters import collect_handled
 from sluice.plan.replay.ledger_key import ledger_key, run_name
 from sluice.plan.replay.planning.earlier_replays import EarlierReplay, is_same_run
 from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource, reads_dead_letters
@@ -97,13 +98,15 @@ async def read_progress(
     ends = _list_ends(entry.plan)
     is_started = entry.state is LedgerState.STARTED
     counts = entry.counts
+    handled = entry.handled
     if entry.stopped_at and len(copied) < len(ends):  # Kafka has expired the positions
         copied = dict(zip(ends, entry.stopped_at, strict=True))
-    elif is_started:
+    elif places:  # also a cancelled replay, whose entry gets its counts only after its workers are fenced
         partition_counts = (committed[partition].counts for partition in places.values())
         counts = await compute_on_plan(entry.plan, sum, partition_counts, NOTHING)
+        handled = collect_handled(entry.plan, {place: committed[partition] for place, partition in places.items()})
     is_open = is_started and (is_own or _has_open_object(context, entry))
-    earlier = replace(_describe_replay(known, copied, is_open=is_open), counts=counts)
+    earlier = replace(_describe_replay(known, copied, is_open=is_open), counts=counts, handled=handled)
     return EarlierRun(entry, earlier, committed, places)
 
 
@@ -141,6 +144,9 @@ def _describe_replay(known: KnownReplay, copied: Mapping[Place, int], *, is_open
         counts=entry.counts,
         leader_epochs=entry.leader_epochs,
         group_topics=entry.group_topics,
+        handled=entry.handled,
+        restored=entry.restored,
+        carried=entry.carried,
     )
 
 

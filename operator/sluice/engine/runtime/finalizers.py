@@ -12,6 +12,7 @@ from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ConflictError, NotFoundError
 from sluice.plan.read_only import says_read_only
+from sluice.plan.renames import TRACKING_ANNOTATION
 
 
 def finalizer_of(kind: str) -> str:
@@ -88,11 +89,26 @@ async def namespace_stays(context: Context, namespace: str) -> bool:
     return not await is_gone_or_deleting(context, "v1", Key("Namespace", "", namespace))
 
 
-async def cleanup_duty(context: Context, cluster: Key, namespace: str) -> DueCleanup:
-    """The cleanup that objects in ``namespace`` that refer to ``cluster`` owe in that cluster."""
+def keeps_cluster_for_users(cluster: Mapping[str, Any]) -> bool:
+    """Whether a MessagingCluster is external, and has the finalizer with which its deletion waits for its Users."""
+    finalizers = cluster["metadata"].get("finalizers") or ()
+    return "external" in cluster["spec"] and finalizer_of(cluster["kind"]) in finalizers
+
+
+def is_awaited_by_cluster(resource: AnyResource) -> bool:
+    """Whether this is a User that Argo CD tracks. Only for those does the deletion of an external cluster wait."""
+    return resource.key.kind == "User" and bool(resource.annotations.get(TRACKING_ANNOTATION))
+
+
+async def cleanup_duty(context: Context, cluster: Key, namespace: str, *, is_awaited: bool = False) -> DueCleanup:
+    """The cleanup that objects in ``namespace`` that refer to ``cluster`` owe in that cluster.
+
+    ``is_awaited``: the objects lose their access even while the deletion of a cluster waits for them.
+    """
     body = await context.kube.get(API_VERSION, cluster.kind, cluster.namespace, cluster.name)
     stays = await namespace_stays(context, namespace)
-    if body is None or "deletionTimestamp" in body["metadata"]:
+    is_kept = is_awaited and body is not None and keeps_cluster_for_users(body)
+    if body is None or ("deletionTimestamp" in body["metadata"] and not is_kept):
         return DueCleanup.WARN if stays else DueCleanup.NONE
     if says_read_only(body):
         return DueCleanup.KEEP

@@ -6,9 +6,8 @@ import asyncio
 import base64
 import logging
 import math
-import re
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from datetime import timedelta
@@ -32,6 +31,7 @@ from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.token_logins import TokenLogins
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.secret_login import list_login_keys, with_login, with_strimzi_login
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.tokens import OAUTHBEARER
 from sluice.kube.client import Kube
@@ -53,7 +53,6 @@ _REPLICATION_PORT: Final = 9091
 _FOR_QUORUM: Final = ("quorum-ca.crt", "quorum.crt", "quorum.key")
 _NEED_TLS: Final = (ExternalAuthenticationType.TLS, ExternalAuthenticationType.PLAIN)
 """Credentials that mean nothing, or that everybody can read, without encryption."""
-_USERNAME: Final = re.compile(rb'\busername="([^"]+)"')
 
 
 @dataclass
@@ -376,11 +375,8 @@ class KafkaClients:
                 data = await self._secret(cluster, secret_name, optional=["username"])
                 username = data.get("username", "").strip().removeprefix("User:") or None
             return replace(settings, sasl_mechanism=OAUTHBEARER, tokens=tokens, username=username)
-        if login.type is ExternalAuthenticationType.TLS:
-            data = await self._secret(cluster, secret_name, "tls.crt", "tls.key")
-            return replace(settings, cert_pem=data["tls.crt"], key_pem=data["tls.key"])
-        data = await self._secret(cluster, secret_name, "username", "password")
-        return replace(settings, sasl_mechanism=login.type.value, username=data["username"], password=data["password"])
+        data = await self._secret(cluster, secret_name, *list_login_keys(login.type))
+        return with_login(settings, login.type, data)
 
     async def _secret(self, cluster: Cluster, name: str, *keys: str, optional: Sequence[str] = ()) -> dict[str, str]:
         """Values of a Secret in the cluster's namespace."""
@@ -414,20 +410,6 @@ def read_ca_certificates(cluster: Cluster, secret: str, text: str) -> str:
             cluster.namespace, cluster.name, f"Secret {secret} contains no CA certificate in PEM format"
         )
     return certificates
-
-
-def with_strimzi_login(data: Mapping[str, str]) -> dict[str, str]:
-    """A Secret's base64 data, with the credentials of a Strimzi KafkaUser also under Sluice's key names.
-
-    Strimzi has a certificate in ``user.crt`` and its key in ``user.key``. The name that belongs to a ``password`` is
-    only in ``sasl.jaas.config``.
-    """
-    login_data = {
-        ours: data[theirs] for ours, theirs in (("tls.crt", "user.crt"), ("tls.key", "user.key")) if theirs in data
-    }
-    if named := _USERNAME.search(base64.b64decode(data.get("sasl.jaas.config", ""))):
-        login_data["username"] = base64.b64encode(named[1]).decode()
-    return {**login_data, **data}
 
 
 async def kafka_id(cluster: Cluster, admin: KafkaAdmin) -> str:

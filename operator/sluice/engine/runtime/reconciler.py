@@ -12,6 +12,7 @@ from sluice.api.objects import Key, Resource
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.archives import OpenArchives
 from sluice.engine.runtime.audit import AuditService
+from sluice.engine.runtime.grace_timers import GraceTimers
 from sluice.engine.runtime.kubernetes_node_labels import MachineCache
 from sluice.engine.runtime.ledgers import Ledgers
 from sluice.engine.runtime.partition_traffic import ClusterTraffic
@@ -107,6 +108,7 @@ class Context:
     supervisors: Supervisors | None = None
     audit: AuditService = field(init=False)
     archives: OpenArchives = field(init=False)
+    graces: GraceTimers = field(init=False)
     ledgers: Ledgers = field(init=False)
     machines: MachineCache = field(init=False)
     restores: RestoreLookup = field(init=False)
@@ -117,6 +119,7 @@ class Context:
     def __post_init__(self) -> None:
         self.audit = AuditService(self)
         self.archives = OpenArchives(self)
+        self.graces = GraceTimers(self.index, lambda: self.clock())
         self.ledgers = Ledgers(self)
         self.machines = MachineCache(self.kube)
         self.restores = RestoreLookup(self)

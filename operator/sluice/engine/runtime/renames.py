@@ -14,6 +14,7 @@ from sluice.api.objects import AnyResource, Cluster, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import ResourceT, call_each, cluster_key_of, get_readable, get_readable_parts
+from sluice.engine.runtime.deletion_grace import is_in_grace
 from sluice.engine.runtime.errors import ChangedError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.reconciler import Context
@@ -103,6 +104,8 @@ def follow_rename(context: Context, resource: ResourceT) -> ResourceT:
             latest = next(other for other in renames if other.new.key == rename.new.key)
             in_charge: ResourceT = latest.new if latest.is_taken_over else replace(latest.old, deleting=False)
             return in_charge
+    if is_in_grace(context, resource):
+        return replace(resource, deleting=False)
     return resource
 
 

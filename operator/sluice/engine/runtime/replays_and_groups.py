@@ -63,6 +63,11 @@ def list_dead_letter_origins(context: Context, cluster: Cluster, topic: str) -> 
     return sorted(origins)
 
 
+def has_archive(context: Context, cluster: Cluster) -> bool:
+    """Whether an Archive exists for a cluster's Kafka."""
+    return any(context.index.of_cluster(key, "Archive") for key in _list_clusters(context, cluster))
+
+
 def _list_clusters(context: Context, cluster: Cluster) -> list[Key]:
     siblings = find_sibling_clusters(context, cluster) if cluster.status.cluster_id is not None else ()
     return [cluster.key, *map(key_of, siblings)]

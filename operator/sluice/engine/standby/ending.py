@@ -20,6 +20,7 @@ from sluice.engine.standby.remaining_keys import report_remaining_keys
 from sluice.engine.standby.residency import check_residency
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.topic_objects import check_topic_objects
+from sluice.engine.standby.waiting_dead_letters import read_waiting_at_end
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.manifests.names import OFFSET_MAP_TOPIC
@@ -29,10 +30,12 @@ from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS, NumberedPoint, RestorePlan
 from sluice.plan.restore.inherited_defaults import warn_of_unknown_defaults
 from sluice.plan.restore.progress import Positions
+from sluice.plan.restore.waiting_dead_letters import WaitingAtPoint
 from sluice.plan.standby import status as standby_status
 from sluice.plan.standby.allowed_standbys import explain_unlisted_promotion
 from sluice.plan.standby.groups import with_final_groups
 from sluice.plan.standby.handover import PromotionRequest
+from sluice.plan.standby.lost_records import with_offsets_before_losses
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.state_topics import list_newer_state, warn_of_newer_state, warn_of_omitted_state
 from sluice.plan.standby.tail import include_failover_tail, list_copied_ends
@@ -93,7 +96,9 @@ async def finish_promotion(
     amendments = await catalog.refresh_amendments()  # a later Erasure finds the promotion in the agreement
 
     final = make_final_record(record, plan, status, positions, request.requested_by)
-    warnings += await open_topics(current, final, positions)
+    groups_point = with_offsets_before_losses(with_final_groups(applied.point, step.handover.final), record)
+    waiting = await read_waiting_at_end(current, plan, positions, groups_point)
+    warnings += await open_topics(current, final, positions, waiting)
     incomplete = sorted({*differing, *request.left_behind})
     mode = None if record.opened_commit else request.mode
     result = standby_status.report_standby_end(status, mode, warnings, current.context.clock(), incomplete)
@@ -217,12 +222,17 @@ def make_final_record(
 
 
 async def open_topics(
-    current: RestorePass, final: RestoreRecord, positions: Positions, *, is_forced: bool = False
+    current: RestorePass,
+    final: RestoreRecord,
+    positions: Positions,
+    waiting: WaitingAtPoint,
+    *,
+    is_forced: bool = False,
 ) -> list[str]:
     """Run the last steps of a restore, and return the warnings. If the end ``is_forced``, Kafka may reject steps."""
     found = await current.admin.describe_topics(list(final.topic_ids))
     existing = {name: topic for name, topic in found.items() if final.topic_ids[name] == topic.id}
-    warnings = await finish_restore(current, final, existing, positions, is_forced=is_forced)
+    warnings = await finish_restore(current, final, existing, positions, is_forced=is_forced, waiting=waiting)
     if gone := sorted(final.topic_ids.keys() - existing.keys()):
         warnings.append(
             f"{name_items('topic', gone, 'were')} deleted on the standby, and Sluice couldn't copy the records again"

@@ -21,6 +21,7 @@ from sluice.engine.standby.last_comparison import examine_standby
 from sluice.engine.standby.proofs import add_proof
 from sluice.engine.standby.remaining_keys import report_remaining_keys
 from sluice.engine.standby.step import KnownStandby, StandbyPass
+from sluice.engine.standby.waiting_dead_letters import read_waiting_at_forced_end
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.replay_positions import end_worker_transactions, read_positions
 from sluice.journal.restore_record import RestoreRecord
@@ -116,7 +117,8 @@ async def finish_forced_end(
     plan = forced_end.date_plan(plan, status, current.context.archives.read_clock_ms())
     requested_by = record.promotion.request.requested_by if record.promotion and end.is_failover else ""
     final = make_final_record(record, plan, status, positions, requested_by)
-    warnings = [*await open_topics(current, final, positions, is_forced=True), *warnings]
+    waiting = await read_waiting_at_forced_end(current, plan)
+    warnings = [*await open_topics(current, final, positions, waiting, is_forced=True), *warnings]
     mode = PromotionMode.FAILOVER if end.is_failover else None
     result = report_standby_end(status, mode, warnings, current.context.clock(), end.incomplete)
     result = forced_end.mention_successor(result, record, end.successor)

@@ -17,6 +17,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.plan.archive.commits import RestorePoint
 from sluice.plan.kafka_types import SHARE, TopicPartition
+from sluice.plan.replay.planning.waiting_groups import omit_waiting_groups
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
 from sluice.plan.standby.groups import (
     PrimaryOffsets,
@@ -90,7 +91,7 @@ async def follow_offsets(
     for group in changes.deletions:
         await admin.delete_group(group)
     await commit_restored_groups(step.current, changes.commits.offsets, changes.commits.metadata)
-    step.known.groups = len(wanted)
+    step.known.groups = len(omit_waiting_groups(wanted))
     if applied is not None:
         step.known.groups_time = format_ms(applied.complete_ms)
     if not is_last:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.restore.targets import read_own_defaults
 from sluice.plan.kafka_types import SHARE
+from sluice.plan.replay.planning.waiting_groups import omit_waiting_groups
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.overdue_records import describe_overdue_topics, find_overdue_topics, list_retention_cutoffs
@@ -32,7 +33,7 @@ async def warn_of_overdue_records(current: RestorePass, record: StandbyRecord, p
     application_groups = [
         group for group, kind in group_kinds.items() if kind != SHARE and not group.startswith(WORKERS_GROUPS)
     ]
-    groups = await admin.each_group_offsets(dict.fromkeys(application_groups))
+    groups = await admin.each_group_offsets(dict.fromkeys(omit_waiting_groups(application_groups)))
     overdue = find_overdue_topics(kept_from, firsts.found, ends, groups.found.values())
     warnings = [describe_overdue_topics(overdue)] if overdue else []
 

@@ -49,6 +49,7 @@ from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.engine.standby.tail import skip_overdue_tail
 from sluice.engine.standby.topic_objects import check_topic_objects
 from sluice.engine.standby.topics import follow_topics
+from sluice.engine.standby.waiting_dead_letters import check_dead_letters
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal import audit
 from sluice.journal.replay_positions import read_positions
@@ -236,6 +237,8 @@ class Standbys:
 
         until = await _find_complete_until(step, progress, applied)
         check_topic_objects(step, newest)
+        if applied is not None and promotion.find_wanted_promotion(step.current.restore_from, step.record) is None:
+            await check_dead_letters(step, applied.point)
         blockers = await list_blockers(step, progress, until)
         decision = await _promote(step, self._workers, newest, applied or newest, progress, blockers)
         ended = await self._finish_if_promoted(step)

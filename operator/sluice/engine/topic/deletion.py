@@ -18,6 +18,7 @@ from sluice.api.topic import DeletionPolicy
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.bulk import collect_errors, confirm_unchanged, get_readable
 from sluice.engine.runtime.deletion import Errors
+from sluice.engine.runtime.deletion_grace import keeps_policy_in_grace, wait_out_graces
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of, namespace_stays
 from sluice.engine.runtime.holds import all_held_topics, read_held_topics
@@ -56,10 +57,12 @@ async def finalize_topics(context: Context, cluster: Key, topics: Sequence[Topic
 
     Only a Topic with the policy Delete or with minimum retentions (``status.floors``) needs any cleanup.
     """
+    waiting = await wait_out_graces(context, [topic for topic in topics if _needs_successor(context, cluster, topic)])
+    topics = [topic for topic in topics if topic.key not in waiting]
     known = with_restored_status(context, cluster, topics)
     due = [topic for topic in known if topic.spec.deletion_policy is DeletionPolicy.DELETE or topic.status.floors]
     needing_deleted_topic = {topic.key for topic in due if topic.status.floors or topic.status.deletion_window}
-    return await deletion.finalize_resources(
+    return waiting | await deletion.finalize_resources(
         context,
         cluster,
         topics,
@@ -68,6 +71,14 @@ async def finalize_topics(context: Context, cluster: Key, topics: Sequence[Topic
         unhurried=needing_deleted_topic,
         instead=partial(remember_minimum_retentions, context, cluster),
     )
+
+
+def _needs_successor(context: Context, cluster: Key, topic: Topic) -> bool:
+    """Whether the records or their policy end with this object, because no other Topic of its namespace claims them."""
+    if topic.spec.deletion_policy is not DeletionPolicy.DELETE and not keeps_policy_in_grace(context, topic):
+        return False
+    claims = (body["metadata"] for body in context.index.claiming(cluster, topic.key.kind, [kafka_name(topic)]))
+    return not any(claim["namespace"] == topic.namespace and "deletionTimestamp" not in claim for claim in claims)
 
 
 async def _undo(context: Context, key: Key, topics: Sequence[Topic]) -> Errors:

@@ -242,7 +242,7 @@ class LogSampler(ReportingStep[Topic, TopicScan]):
             verdicts[ConditionType.KEYS_FIT] = assess_keys(writers, baseline, count, initial)
         self._measure(topic.key, writers, with_keys=spec.partitioner in HASHES)
 
-        scope = "The topic has no committed records"
+        scope = "The topic had no committed records at the last check, which Sluice repeats every few minutes"
         if sampled:
             scope = (
                 f"Sluice read {format_count(tally.counts.records, 'committed record')} near the ends of {sampled} of "

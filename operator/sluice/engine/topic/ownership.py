@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
-from sluice.api.objects import Key, key_of
+from sluice.api.objects import Body, Key, key_of
+from sluice.api.reasons import Reason
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import call_each
-from sluice.engine.runtime.errors import ChangedError
+from sluice.engine.runtime.errors import ChangedError, WaitingError
 from sluice.engine.runtime.first_steps import find_name_conflicts
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import Reports
@@ -18,7 +19,7 @@ from sluice.engine.topic.deletion import pass_minimum_retentions_on
 from sluice.engine.topic.deletion_window_minimum_retention import find_claiming_topics
 from sluice.engine.topic.step_values import TopicScan
 from sluice.kube.errors import ConflictError
-from sluice.plan.ownership import name_in_kafka, previous_owners
+from sluice.plan.ownership import find_owners, name_in_kafka, previous_owners
 from sluice.plan.topic.changes import kafka_name
 
 _FIELDS_OF_THE_TOPIC: Final = (
@@ -40,6 +41,7 @@ async def claim_names(scan: TopicScan) -> Reports:
     """
     bodies = find_claiming_topics(scan.context, scan.cluster.key, map(kafka_name, scan.resources))
     errors = find_name_conflicts(scan, kafka_name, bodies)
+    errors |= _wait_for_predecessors(scan, errors, bodies)
     new_owners = {
         kafka_name(topic): topic.key
         for topic in scan.resources
@@ -55,6 +57,21 @@ async def claim_names(scan: TopicScan) -> Reports:
     for body in bodies:
         if key_of(body) in failed:
             errors[new_owners[name_in_kafka(body)]] = failed[key_of(body)]
+    return errors
+
+
+def _wait_for_predecessors(scan: TopicScan, refused: Collection[Key], bodies: Sequence[Body]) -> dict[Key, Exception]:
+    """End the grace period of the Topics that these Topics succeed. Argo CD would show a conflict as Degraded."""
+    owners = find_owners(bodies, scan.cluster) if refused else {}
+    errors: dict[Key, Exception] = {}
+    for topic in scan.resources:
+        if topic.key not in refused:
+            continue
+        owner = owners[kafka_name(topic)]
+        if owner.namespace == topic.namespace and scan.context.graces.seconds_left(owner):
+            scan.context.enqueue(owner)
+            message = f"this Topic is taking over topic {kafka_name(topic)} from the deleted {owner}"
+            errors[topic.key] = WaitingError(Reason.PROGRESSING, message)
     return errors
 
 

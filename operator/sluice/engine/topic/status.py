@@ -13,6 +13,7 @@ from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy, DeletionRequest, TopicOrigin, TopicStatus
 from sluice.engine.runtime import conditions
+from sluice.engine.runtime.deletion_grace import keeps_policy_in_grace
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, remove_finalizer
 from sluice.engine.runtime.reconciler import Context, Outcome
@@ -108,7 +109,8 @@ def _find_refusal_and_problem(scan: TopicScan, topic: Topic) -> tuple[ConfigRefu
 
 async def _update_finalizer(context: Context, topic: Topic, plan: TopicChanges) -> None:
     """Keep a finalizer on the Topic only while its deletion needs work from the operator."""
-    if topic.status.floors or (topic.spec.deletion_policy is DeletionPolicy.DELETE and not plan.due):
+    deletes_topic = topic.spec.deletion_policy is DeletionPolicy.DELETE and not plan.due
+    if topic.status.floors or deletes_topic or keeps_policy_in_grace(context, topic):
         await add_finalizer(context, topic)
     elif topic.spec.deletion_policy is DeletionPolicy.RETAIN:
         await remove_finalizer(context, topic)

@@ -13,8 +13,9 @@ from sluice.api.user import AuthenticationType, UserOrigin
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.deletion import Errors
+from sluice.engine.runtime.deletion_grace import wait_out_graces
 from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty
+from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty, is_awaited_by_cluster
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.acls_and_quotas import observe_users, remove_access, require_known_passwords, restore_quota
@@ -31,6 +32,7 @@ from sluice.plan.ownership import allows_namespace
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, quota_changes, user_name
 from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.open_listeners import is_placeholder_of
+from sluice.plan.user.renames import describe_remaining_logins
 from sluice.plan.user.scram import scram_mechanisms
 
 logger = logging.getLogger(__name__)
@@ -53,12 +55,13 @@ async def finalize_users(context: Context, users: Sequence[User]) -> Errors:
             errors[user.key] = answer
         elif not answer:
             without_successor.append(user)
+    errors |= await wait_out_graces(context, without_successor)
     finalizable = [user for user in users if user.key not in errors]
     cleanup_errors = await deletion.finalize_resources(
         context,
         cluster,
         finalizable,
-        due=without_successor,
+        due=[user for user in without_successor if user.key not in errors],
         undo=lambda deleted: _undo_users(context, cluster, deleted),
         instead=lambda deleted: _leave_principals_behind(context, cluster, deleted),
     )
@@ -70,7 +73,10 @@ async def _leave_principals_behind(context: Context, cluster: Key, users: Sequen
 
     async def leave_behind(user: User) -> None:
         await end_last_backpressure(context, user)
-        duty = await cleanup_duty(context, cluster, user.namespace)
+        duty = await cleanup_duty(context, cluster, user.namespace, is_awaited=is_awaited_by_cluster(user))
+        if duty is DueCleanup.NONE and (remaining := describe_remaining_logins(user)):
+            # No Event can be created in a namespace that is being deleted.
+            logger.warning("%s is deleted with its namespace. If Kafka keeps running, %s", user.key, remaining)
         if duty is DueCleanup.WARN:
             # The cluster may come back. `sluice.engine.user.orphaned_principals` then looks for this mark.
             for secret in await secrets_of(context, user):

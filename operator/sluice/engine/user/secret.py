@@ -71,6 +71,8 @@ PASSWORD_LENGTH: Final = 32
 _CLUSTER_SECRETS: Final = ContextVar[dict[tuple[str, str], dict[str, str]] | None]("cluster_secrets", default=None)
 """The cache of `cache_cluster_secrets`: decoded Secrets by namespace and name."""
 NO_LISTENER_SECONDS: Final = 60.0
+_NAME_TAKEN_SECONDS: Final = 5.0
+"""Interval of the checks whether a Secret's name is free. The operator doesn't watch other people's Secrets."""
 
 
 _KEY_BYTES: Final = 16
@@ -183,11 +185,13 @@ async def read_user_secret(context: Context, user: User) -> UserSecret:
                 Reason.CONFLICT,
                 f"Secret {name} belongs to Strimzi, so Sluice doesn't change it. Set another name in spec.secretName. "
                 "To keep a KafkaUser's password, refer to its Secret in spec.passwordSecretRef",
+                _NAME_TAKEN_SECONDS,
             )
         raise UserError(
             Reason.CONFLICT,
             f"Secret {name} already exists and doesn't belong to this User, so Sluice doesn't change it. Set another "
             "name in spec.secretName. Delete the Secret only if no other User or application needs it",
+            _NAME_TAKEN_SECONDS,
         )
     if secret is None and previous and previous != name:  # renamed: the credentials stay the same
         secret = await find_own_secret(context, user, previous)

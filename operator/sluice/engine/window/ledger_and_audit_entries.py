@@ -19,6 +19,7 @@ from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.kafka.admin.groups import Positions
 from sluice.kafka.feature_support import find_support_error
 from sluice.plan.kafka_types import SHARE
+from sluice.plan.replay.planning.waiting_groups import omit_waiting_groups
 from sluice.plan.required_kafka_requests import OWN_TOPICS
 from sluice.plan.times import format_time
 from sluice.plan.window.group_offsets import (
@@ -119,7 +120,7 @@ class WindowJournal:
         async with self._reading:
             if self._committed is None:
                 names = [name for name, type_ in (await self._admin.list_groups()).items() if type_ != SHARE]
-                answers = await self._admin.each_group_position(dict.fromkeys(names))
+                answers = await self._admin.each_group_position(dict.fromkeys(omit_waiting_groups(names)))
                 for error in answers.errors.values():
                     if error.code != "GROUP_AUTHORIZATION_FAILED":
                         raise error

@@ -6,6 +6,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from sluice.api.objects import Cluster, DeletedTopic
+from sluice.engine.runtime.serving_brokers import list_serving_brokers
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError, KafkaUnreachableError, ResultsByKey
 from sluice.kafka.feature_support import find_support_error
@@ -86,6 +87,12 @@ async def observe_window_topics(cluster: Cluster, admin: KafkaAdmin, names: Coll
     starts = await admin.each_earliest_offset(places, topics.found)
     ends = await admin.each_latest_offset(places, topics.found)
     return WindowTopics(topics, configs, starts, ends, await _read_acls(cluster, admin))
+
+
+async def read_config_of_each_broker(admin: KafkaAdmin, name: str) -> list[dict[str, ConfigValue]]:
+    """A topic's settings according to each active broker that knows the topic."""
+    answers = [await admin.each_topic_config({name: KEYS}, node=node) for node in await list_serving_brokers(admin)]
+    return [answer.found[name] for answer in answers if name in answer.found]
 
 
 def _places(topic: TopicDescription) -> list[TopicPartition]:

@@ -24,10 +24,10 @@ from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.config_changes import apply_config_changes
 from sluice.engine.window.ledger_and_audit_entries import WindowJournal
 from sluice.engine.window.namespace_copies import copy_key, delete_deleted_topic
-from sluice.engine.window.observation import WindowTopics
+from sluice.engine.window.observation import WindowTopics, read_config_of_each_broker
 from sluice.journal.audit_entries import AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import SETTING_REFUSED, KafkaRefusedError
+from sluice.kafka.errors import SETTING_REFUSED, KafkaError, KafkaRefusedError
 from sluice.kafka.feature_support import find_support_error
 from sluice.plan.hold.held_topics import undeletable_topics
 from sluice.plan.kafka_types import TopicDescription
@@ -95,6 +95,7 @@ class WindowSteps:
         if self._topic is None:
             return await self._clean_up()
         for step in (
+            self._record_reset,
             self._decide_on_restore,
             self._complete_restore,
             self._add_finalizer,
@@ -137,6 +138,28 @@ class WindowSteps:
             raise WaitingError(
                 Reason.PROGRESSING, f"the topic's previous deletion window, {first.key}, is still being closed"
             )
+
+    async def _record_reset(self, found: TopicDescription) -> None:
+        """Record that somebody has let Kafka remove records, before a repair or a restore destroys the evidence."""
+        window = self._window
+        if window.status.settings_reset_at is not None or window.status.restored is not None:
+            return
+        if not write_block_and_settings.may_lose_records(window, self._scan.topics.config(found.name)):
+            return
+        configs = await read_config_of_each_broker(self._admin, found.name)  # the first one may have been lagging
+        if not all(write_block_and_settings.may_lose_records(window, config) for config in configs):
+            return
+        if not await self._was_undone_by_sluice():
+            await self._write(window.status.model_copy(update={"settings_reset_at": self._now}))
+
+    async def _was_undone_by_sluice(self) -> bool:
+        """Whether the DeletedTopic is from a backup that is older than a restore or a cancellation."""
+        try:
+            undoings = await self._journal.read_undoings()
+        except KafkaError as error:
+            logger.warning("%s: the reset counts, because the audit log can't be read: %s", self._window.key, error)
+            return False
+        return any(entry["uid"] == self._window.uid for entry in undoings)
 
     # A restore
 

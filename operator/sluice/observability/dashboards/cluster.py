@@ -6,8 +6,9 @@ from typing import Final
 
 from sluice.observability.dashboards.grafana import Dashboard, Panel, PanelQuery, Visualization
 from sluice.observability.dashboards.shared import (
-    ALERTS,
     CLUSTER,
+    CLUSTER_ALERTS,
+    CLUSTER_OBJECTS,
     NONE_IS_GOOD,
     OF_CLUSTER,
     ONE_IS_GOOD,
@@ -234,7 +235,7 @@ DASHBOARD: Final = Dashboard(
     "Health, consumer lag and disk usage of a MessagingCluster and its brokers.",
     CLUSTER,
     (
-        ("Health", (*_WELL, ALERTS, not_ready_panel("Not ready", ".+"))),
+        ("Health", (*_WELL, CLUSTER_ALERTS, not_ready_panel("Not ready", 'kind=~".+"', CLUSTER_OBJECTS))),
         ("Consumer lag and disks", _FULL),
         ("Client experience", _CLIENTS),
         ("Brokers", _BROKERS),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from sluice.observability.dashboards.grafana import Dashboard, Panel, PanelQuery, Variable, Visualization
-from sluice.observability.dashboards.shared import ALERTS, NONE_IS_GOOD, not_ready_panel
+from sluice.observability.dashboards.shared import ALL_ALERTS, NONE_IS_GOOD, not_ready_panel
 
 _NAMESPACES: Final = "$replay_namespace"
 _OF: Final = f'namespace=~"{_NAMESPACES}"'
@@ -42,7 +42,7 @@ DASHBOARD: Final = Dashboard(
         (
             "Status of replays",
             (
-                not_ready_panel("Replays that haven't completed", "ReplayJob", _NAMESPACES),
+                not_ready_panel("Replays that haven't completed", f'kind="ReplayJob",{_OF}'),
                 Panel(
                     "Progress",
                     "The share of its range that each replay has processed.",
@@ -69,7 +69,7 @@ DASHBOARD: Final = Dashboard(
                     width=6,
                     height=7,
                 ),
-                ALERTS,
+                ALL_ALERTS,
             ),
         ),
         (

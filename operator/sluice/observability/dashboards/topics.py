@@ -6,8 +6,9 @@ from typing import Final
 
 from sluice.observability.dashboards.grafana import Dashboard, Panel, PanelQuery, Variable, Visualization
 from sluice.observability.dashboards.shared import (
-    ALERTS,
     CLUSTER,
+    CLUSTER_ALERTS,
+    CLUSTER_OBJECTS,
     OF_CLUSTER,
     SECONDS_BEHIND,
     group_series,
@@ -41,6 +42,13 @@ def _budget(title: str, description: str, query: str, unit: str) -> Panel:
     )
 
 
+def _dead_letters(title: str, description: str, metric: str, unit: str) -> Panel:
+    # The series' topic is the dead-letter topic, which isn't among the consumed topics that a reader chooses.
+    series = group_series(metric, ',group=~"$group"')
+    query = PanelQuery(f"max by (group, topic) {series}", "{{group}}: {{topic}}")
+    return Panel(title, description, (query,), unit=unit, none="Nothing is measured", width=12)
+
+
 def _traffic(title: str, description: str, metric: str, unit: str) -> Panel:
     counted = f"kafka_server_brokertopicmetrics_{metric}persec_total{{{_TOPICS}}}"
     return _by_topic(title, description, f"sum by (topic) (rate({counted}[$__rate_interval]))", unit)
@@ -49,7 +57,7 @@ def _traffic(title: str, description: str, metric: str, unit: str) -> Panel:
 DASHBOARD: Final = Dashboard(
     "sluice-topics",
     "Sluice / Topics and groups",
-    "Lag of consumer groups by topic, and the topics with the most traffic.",
+    "Lag and dead letters of consumer groups, and the topics with the most traffic.",
     _VARIABLES,
     (
         (
@@ -64,8 +72,8 @@ DASHBOARD: Final = Dashboard(
                     none="No partition has lag",
                     height=7,
                 ),
-                not_ready_panel("Not ready", "Topic|User|ConsumerGroup"),
-                ALERTS,
+                not_ready_panel("Not ready", 'kind=~"Topic|User|ConsumerGroup"', CLUSTER_OBJECTS),
+                CLUSTER_ALERTS,
             ),
         ),
         (
@@ -99,6 +107,25 @@ DASHBOARD: Final = Dashboard(
                     "At a rate of 1, the budget lasts exactly 30 days.",
                     f"topk(10, max by (group) {_BURN_RATE})",
                     "short",
+                ),
+            ),
+        ),
+        (
+            "Dead letters",
+            (
+                _dead_letters(
+                    "Waiting dead letters",
+                    "Dead letters that have been neither sent back nor given up. Only ConsumerGroups with "
+                    "spec.deadLetters are shown.",
+                    "sluice_consumer_group_dead_letters",
+                    "short",
+                ),
+                _dead_letters(
+                    "Age of the oldest dead letter",
+                    "Age of each group's oldest waiting dead letter. Send it back or give it up before the retention "
+                    "of the dead-letter topic deletes it.",
+                    "sluice_consumer_group_dead_letter_age_seconds",
+                    "s",
                 ),
             ),
         ),

@@ -32,8 +32,27 @@ def parse_inside_listener(servers: Sequence[str]) -> InsideListener | None:
     return InsideListener(match[1], match[2], int(match[3])) if match else None
 
 
+def is_address_of(cluster: Body, servers: Sequence[str]) -> bool:
+    """Whether an address inside Kubernetes leads to the brokers that Sluice runs for this MessagingCluster.
+
+    The form of the address doesn't show that, because Strimzi's ``my-cluster-kafka-bootstrap`` has the same form.
+    """
+    from sluice.api.base import ConditionType
+    from sluice.manifests import names
+
+    spec = cluster["spec"]
+    if "external" in spec:
+        return False
+    name = cluster["metadata"]["name"]
+    services = [names.bootstrap_service(name, listener["name"]) for listener in spec.get("listeners") or ()]
+    conditions = (cluster.get("status") or {}).get("conditions") or ()
+    if any((one["type"], one["status"]) == (ConditionType.BOOTSTRAP_SERVICES_READY, "True") for one in conditions):
+        services += [service["name"] for service in spec.get("bootstrapServices") or ()]
+    return servers[0].partition(".")[0] in services
+
+
 def find_broker_pods(cluster: Body | None, servers: Sequence[str]) -> BrokerPods:
-    """The pods that a MessagingCluster names, with the port of the listener that has these bootstrap servers.
+    """The pods of a cluster that Sluice runs, with the port of the listener that has these bootstrap servers.
 
     Raises:
         LookupError: there are none; the text has cause and remedy.
@@ -44,11 +63,6 @@ def find_broker_pods(cluster: Body | None, servers: Sequence[str]) -> BrokerPods
         raise LookupError("the MessagingCluster doesn't exist: kubectl get messagingclusters.sluice.dev -A lists them")
     spec = cluster["spec"]
     status = cluster.get("status") or {}
-    if "external" in spec:
-        raise LookupError(
-            "an external cluster has no pods for a port-forward. Run the command where its brokers can be reached, or"
-            " use kubectl sluice client USER"
-        )
     port = _find_listener_port(spec, status, servers)
     controller_pools = {pool["name"] for pool in spec.get("nodePools") or () if "broker" not in pool["roles"]}
     ready_first = sorted(status.get("nodes") or (), key=lambda node: not node.get("ready"))

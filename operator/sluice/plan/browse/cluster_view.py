@@ -46,7 +46,7 @@ class NodeSummary(JsonView):
 
 @dataclass(frozen=True)
 class CertificateEnd(JsonView):
-    """The end of a CA, or of the brokers' oldest certificate."""
+    """The end of a CA, or of the oldest of some certificates."""
 
     what: str
     expires: datetime
@@ -72,7 +72,7 @@ class ClusterSummary(JsonView):
 
 
 def summarise_cluster(body: Body, now: datetime, ca_expires: datetime | None = None) -> ClusterSummary:
-    """Summarise a MessagingCluster. ``ca_expires`` counts without ``spec.keys``, where the status has no such times."""
+    """Summarise a MessagingCluster. ``ca_expires`` counts without ``spec.keys``, where the status doesn't list it."""
     status = cast("MessagingClusterStatus", known_status(MESSAGING_CLUSTER, body))
     spec = body.get("spec") or {}
     may_be_standby = "restoreFrom" in spec or reports_standby(body)
@@ -119,6 +119,10 @@ def _list_certificates(status: MessagingClusterStatus, ca_expires: datetime | No
                 certificates.append(CertificateEnd(NOUNS[subject], key.expires, key.renew_at))
     if not certificates and ca_expires is not None:
         certificates.append(CertificateEnd(NOUNS[Subject.CA], ca_expires, None))
+    first = status.first_expiry
+    # Certificates that were issued together expire within seconds of each other, and need only one line.
+    if first is not None and all(first.expires.date() < listed.expires.date() for listed in certificates):
+        certificates.append(CertificateEnd(first.certificate, first.expires, None))
     return sorted(certificates, key=lambda certificate: certificate.expires)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from sluice.api.dead_letters import REASON_HEADER, SOURCE_HEADER
+from sluice.api.dead_letters import CLOUD_STREAM_HEADERS, REASON_HEADER, SOURCE_HEADER, find_root_cause
 
 _SMALL_RYE: Final = ("dead-letter-", "delayed-retry-")
 _SPRING: Final = ("kafka_dlt-", "kafka_")
@@ -32,6 +32,7 @@ FAILURE_PREFIXES: Final = (
     "kafka_exception-",
     "kafka_key-exception-",
     "sluice-dead-letter-",
+    *CLOUD_STREAM_HEADERS,
 )
 """Prefixes of the headers that describe a failure, and not the record."""
 
@@ -65,7 +66,7 @@ def read_failure(headers: Sequence[tuple[str, bytes | None]]) -> RecordFailure |
     else:
         topic, *numbers = oldest.get(SOURCE_HEADER, b"").rsplit(b"/", 2)
     if not topic or len(numbers) != 2:
-        return None
+        return _read_cloud_stream_failure(oldest, dict(in_order))
     partition, offset = (_read_number(number, binary=prefix.startswith(_SPRING)) for number in numbers)
     return RecordFailure(topic.decode(errors="replace"), partition, offset, _read_reason(dict(in_order)))
 
@@ -107,6 +108,22 @@ def _read_streams_failure(latest: Mapping[str, bytes | None]) -> RecordFailure:
         read("topic").decode(errors="replace") or None,
         _read_number(read("partition"), binary=False),
         _read_number(read("offset"), binary=False),
+        b": ".join(filter(None, parts)).decode(errors="replace") or None,
+    )
+
+
+def _read_cloud_stream_failure(oldest: Mapping[str, bytes], latest: Mapping[str, bytes]) -> RecordFailure | None:
+    """None unless the partition is in Spring Cloud Stream's binary form, since applications use these names too."""
+    topic = oldest.get("x-original-topic")
+    partition = oldest.get("x-original-partition", b"")
+    if topic is None or len(partition) != 4:
+        return None
+    exception = find_root_cause(latest.get("x-exception-stacktrace")) or latest.get("x-exception-fqcn")
+    parts = [exception, latest.get("x-exception-message")]
+    return RecordFailure(
+        topic.decode(errors="replace"),
+        _read_number(partition, binary=True),
+        _read_number(oldest.get("x-original-offset", b""), binary=True),
         b": ".join(filter(None, parts)).decode(errors="replace") or None,
     )
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final
@@ -12,6 +13,7 @@ from sluice.plan.browse.hex_notation import format_hex, looks_like_hex
 from sluice.plan.browse.record_text import format_key, format_part, quote_word
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.browse.shell_quoting import join_for_shell
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_ms
 
@@ -48,6 +50,8 @@ def describe_sample(selection: SearchSelection, sample: Sequence[DecodedRecord])
         yield _describe_header(header, selection, sample, among)
     if selection.text or selection.where:
         yield _describe_value(sample, among)
+        if selection.text and not selection.hex and (hint := _describe_text_elsewhere(selection.text, sample)):
+            yield hint
         if looks_like_hex(selection.text or "") and not selection.hex:
             yield f"--text {selection.text} was compared as text: add --hex for these bytes"
 
@@ -70,6 +74,23 @@ def _describe_value(sample: Sequence[DecodedRecord], among: str) -> str:
     if not example:
         return f"there are only tombstones {among}"
     return f"a value looks like {_cut(format_part(example))}"
+
+
+def _describe_text_elsewhere(text: str, sample: Sequence[DecodedRecord]) -> str | None:
+    """A hint with the expression that finds ``text``, if a header of the sample contains it."""
+    for record in reversed(sample):
+        for name, part in record.headers:
+            if part.form is not DataForm.HEX and text in (part.raw or b"").decode(errors="replace"):
+                expression = f'headers[?{_quote_for_cel(name)}].orValue("").contains({_quote_for_cel(text)})'
+                return (
+                    f"--text searches only values, and header {_cut(quote_word(name))} contains this text. To search "
+                    f"that header, use --where {join_for_shell([expression])}"
+                )
+    return None
+
+
+def _quote_for_cel(text: str) -> str:
+    return json.dumps(text, ensure_ascii=False)
 
 
 def _describe_header(header: str, selection: SearchSelection, sample: Sequence[DecodedRecord], among: str) -> str:

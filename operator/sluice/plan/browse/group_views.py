@@ -7,15 +7,19 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
+from sluice.api.group_dead_letters import DeadLettersStatus
 from sluice.api.group_lag import LagReport, MembershipStatus
 from sluice.api.objects import Body, ConsumerGroup, parse
+from sluice.api.reading import read_what_is_known
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object
 from sluice.plan.group.dead_letters import measure_waiting
 from sluice.plan.group.lag import UNKNOWN, BatchTime, Lag, PartitionEnds, lag_report
 from sluice.plan.group.members import CLASSIC, CONSUMER, Membership, membership_status
 from sluice.plan.group.repartition_lag import list_repartition_topics
+from sluice.plan.group.waiting_offsets import find_passed_offsets
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.offset_ranges import OffsetRanges
 
 
 @dataclass(frozen=True)
@@ -29,10 +33,29 @@ class TopicLag(JsonView):
 
 @dataclass(frozen=True)
 class LetterCount(JsonView):
-    """A group's dead-letter topic, and the offsets in it that no completed Redrive has read."""
+    """A group's dead-letter topic, and the number of offsets in it that no Redrive has handled and nobody gave up."""
 
     topic: str
     waiting: int | None
+
+
+@dataclass(frozen=True)
+class PassedLetters(JsonView):
+    """The offsets in a partition of a dead-letter topic that aren't waiting.
+
+    Attributes:
+        ranges: pairs of a first offset and the offset after the last.
+        is_complete: False if the status has no room for all ranges, so that other offsets may not be waiting either.
+    """
+
+    partition: int
+    ranges: tuple[tuple[int, int], ...]
+    is_complete: bool
+
+    @property
+    def offsets(self) -> OffsetRanges:
+        """The ranges as a set."""
+        return OffsetRanges.of(self.ranges)
 
 
 @dataclass(frozen=True)
@@ -68,11 +91,13 @@ class GroupDetails(SourcedView):
     lag_report: LagReport | None
     waiting_letters: int | None
     resource: ConsumerGroup | None
+    passed_letters: tuple[PassedLetters, ...] = ()
+    """The offsets that ``waiting_letters`` leaves out."""
 
     def as_json(self) -> dict[str, Any]:
         """The status of the ConsumerGroup, if there is one, with the other fields in place of its own."""
         fields = super().as_json()
-        del fields["resource"]
+        del fields["resource"], fields["passedLetters"]
         if self.resource:
             return self.resource.status.manifest() | fields
         return fields
@@ -125,14 +150,30 @@ def list_unlisted_topics(name: str, body: Body, facts: GroupAnswers) -> list[str
     return sorted(topic for topic in unlisted if not topic.startswith(tuple(RESERVED_TOPICS)))
 
 
-def find_letter_positions(body: Body | None, facts: GroupAnswers) -> dict[TopicPartition, int]:
-    """In each partition of a group's dead-letter topic, the first offset that no completed Redrive has read."""
+def find_passed_letters(body: Body | None, facts: GroupAnswers) -> dict[TopicPartition, PassedLetters]:
+    """In each partition of a group's dead-letter topic, the offsets that its status lists as no longer waiting."""
     topic = name_letter_topic(body)
     if body is None or topic is None or topic not in facts.topics:
         return {}
-    status = (body.get("status") or {}).get("deadLetters") or {}
-    redriven = (status.get("redriven") or {}) if status.get("topicId") == facts.topics[topic].id else {}
-    return {place: redriven.get(str(place.partition), 0) for place in facts.list_partitions(topic)}
+    topic_id = facts.topics[topic].id
+    status = read_what_is_known(DeadLettersStatus, (body.get("status") or {}).get("deadLetters") or {})
+    if status is None or status.topic_id != topic_id:
+        status = DeadLettersStatus(topic_id=topic_id)
+    passed = {}
+    for place in facts.list_partitions(topic):
+        is_complete = place.partition not in (status.unlisted_partitions or ())
+        passed[place] = PassedLetters(place.partition, tuple(find_passed_offsets(status, place.partition)), is_complete)
+    return passed
+
+
+def find_letter_positions(body: Body | None, facts: GroupAnswers) -> dict[TopicPartition, int]:
+    """In each partition of a group's dead-letter topic, the first offset that may be waiting."""
+    return {place: _find_first_waiting(place, one, facts) for place, one in find_passed_letters(body, facts).items()}
+
+
+def _find_first_waiting(place: TopicPartition, passed: PassedLetters, facts: GroupAnswers) -> int:
+    ends = facts.ends.get(place)
+    return passed.offsets.skip(0 if ends is None else ends.start)
 
 
 def name_letter_topic(body: Body | None) -> str | None:
@@ -204,9 +245,18 @@ def _count_waiting_letters(body: Body | None, facts: GroupAnswers, now: datetime
     topic = name_letter_topic(body)
     if topic is None:
         return None
-    positions = find_letter_positions(body, facts)
-    waiting = [measure_lag(place, position, facts, now).records for place, position in positions.items()]
-    return LetterCount(topic, _add_up(waiting))
+    passed = find_passed_letters(body, facts)
+    return LetterCount(topic, _add_up([_count_in_partition(place, one, facts, now) for place, one in passed.items()]))
+
+
+def _count_in_partition(place: TopicPartition, passed: PassedLetters, facts: GroupAnswers, now: datetime) -> int | None:
+    remaining = measure_lag(place, _find_first_waiting(place, passed, facts), facts, now).records
+    if not remaining:
+        return remaining
+    if not passed.is_complete:
+        return None
+    end = facts.ends[place].end
+    return remaining - passed.offsets.within(end - remaining, end).count
 
 
 def detail_group(name: str, body: Body | None, facts: GroupAnswers, now: datetime) -> GroupDetails:
@@ -219,4 +269,5 @@ def detail_group(name: str, body: Body | None, facts: GroupAnswers, now: datetim
     report = lag_report("", now, lags, facts.committed.get(name, {}), facts.ends, membership.members)
     report = report.model_copy(update={"records": row.lag})  # None if a whole topic is hidden
     waiting = row.dead_letters.waiting if row.dead_letters else None
-    return GroupDetails(name, membership_status(membership, now), report, waiting, resource)
+    passed = tuple(find_passed_letters(body, facts).values())
+    return GroupDetails(name, membership_status(membership, now), report, waiting, resource, passed)

@@ -10,6 +10,7 @@ from sluice.plan.browse.user_combination import MOST_USERS
 from sluice.plan.text import format_count, join_some, name_items
 
 ADD_PERMISSIONS: Final = "To see more, add the missing permissions to the ACLs of a User."
+ADD_PERMISSIONS_IN_KAFKA: Final = "To see more, add the missing permissions to that user's ACLs."
 USE_PRIMARY: Final = "This cluster is a standby, so its Users have no ACLs until the promotion. Use the primary instead"
 
 

@@ -15,6 +15,7 @@ from operator import attrgetter, itemgetter
 from statistics import median_low
 from typing import Any, Final, Literal, NamedTuple
 
+from sluice.plan.browse.replay_outcomes import ReplayOutcome
 from sluice.plan.offset_at_time import RecordTimes
 from sluice.plan.times import FIRST_TIME, format_rfc3339
 
@@ -71,12 +72,17 @@ class TimelineMark:
     outside: Literal["before", "after"] | None = None
     group: str | None = None
     """The group that a Rewind moves."""
+    outcome: ReplayOutcome | None = None
 
     def as_json(self) -> dict[str, Any]:
         """The mark as commands and the dashboard send it."""
         times = {"start": format_edge(self.start_ms), "end": format_edge(self.end_ms)}
         mark = {"kind": self.kind, "name": self.name, "detail": self.detail, **times, "outside": self.outside}
-        return mark if self.group is None else mark | {"group": self.group}
+        if self.group is not None:
+            mark["group"] = self.group
+        if self.outcome is not None:
+            mark |= {"effect": self.outcome.effect.value, "summary": self.outcome.summary}
+        return mark
 
 
 @dataclass(frozen=True)

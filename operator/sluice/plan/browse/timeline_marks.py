@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 
+from sluice.plan.browse.replay_outcomes import ReplayRun, judge_copy, judge_invalid_records, judge_rewind, list_targets
 from sluice.plan.browse.timeline import Curves, MarkKind, PartitionCurve, TimelineMark
 from sluice.plan.text import format_count
 
@@ -52,20 +53,26 @@ class MarkPlacer:
             times = [max(curve.time_at(offset) for curve, offset in committed)]
         yield self.place(kind, name, detail, times)
 
-    def mark_copy(self, name: str, state: str, plan: Json, ended: str | None) -> Iterator[TimelineMark]:
+    def mark_copy(self, name: str, run: ReplayRun, plan: Json, ended: str | None) -> Iterator[TimelineMark]:
         """Marks of a replay's plan: the range that it copies from the topic, and the time of its writes into it."""
+        outcome = judge_copy(run, plan)
         routes = [*(plan.get("topics") or ()), *(plan.get("destinations") or ())]
         times = []
         for partition in self._list_own_ranges(plan, routes):
             times += self._find_first_and_last_time(plan, partition)
         if times:
-            verb = "gives up" if plan.get("destinations") == [] else "reads"
-            yield self.place("replay", name, f"{state}, {verb} this range, planned {plan['plannedAt']}", times)
-        targets = [plan.get("targetTopicId"), plan.get("deadLetterTopicId")]
-        targets += [route.get("targetId") for route in routes]
-        if self.topic_id in targets:
-            ran = [_to_ms(time) for time in (plan["plannedAt"], ended) if time]
-            yield self.place("write", name, f"{state}, writes into this topic from {plan['plannedAt']}", ran)
+            detail = f"{run.state}, {outcome.summary}, planned {plan['plannedAt']} for this range"
+            yield replace(self.place("replay", name, detail, times), outcome=outcome)
+        if self.topic_id in list_targets(plan):
+            role = "a target"
+        elif self.topic_id == plan.get("deadLetterTopicId"):
+            role = "the target of invalid records"
+            outcome = judge_invalid_records(run, plan)
+        else:
+            return
+        ran = [_to_ms(time) for time in (plan["plannedAt"], ended) if time]
+        detail = f"{run.state}, {outcome.summary}, planned {plan['plannedAt']} with this topic as {role}"
+        yield replace(self.place("write", name, detail, ran), outcome=outcome)
 
     def _list_own_ranges(self, plan: Json, routes: Sequence[Json]) -> Iterator[Json]:
         """The plan's ranges in this topic that aren't empty, and whose partitions have a curve."""
@@ -93,15 +100,16 @@ class MarkPlacer:
             offsets = [at for at in ends if at is not None]
             times += _list_times(curve, min(offsets), max(offsets) + 1)
         if times:
-            mark = self.place("rewind", name, f"{state}, moves group {group} over this range", times)
-            yield replace(mark, group=group)
+            outcome = judge_rewind(state)
+            detail = f"{state}, {outcome.summary}, planned for group {group} over this range"
+            yield replace(self.place("rewind", name, detail, times), group=group, outcome=outcome)
 
     def mark_job(self, job: Json) -> Iterator[TimelineMark]:
         """Marks of a ReplayJob of the topic's cluster. A dry run has none."""
         spec, status = job["spec"], job.get("status") or {}
         name, state = "{namespace}/{name}".format(**job["metadata"]), status.get("phase", "Pending")
         if status.get("plan") and not spec.get("dryRun"):
-            yield from self.mark_copy(name, state, status["plan"], status.get("completionTime"))
+            yield from self.mark_copy(name, ReplayRun.of_status(status), status["plan"], status.get("completionTime"))
         elif status.get("rewind") and not spec.get("dryRun"):
             positions = [at for at in status["rewind"].get("positions") or () if at["topic"] == self.topic]
             moves = [(at["partition"], at.get("from"), at["to"]) for at in positions]
@@ -118,7 +126,7 @@ class MarkPlacer:
                 positions = {int(number): at for number, at in entry["positions"].get(self.topic, {}).items()}
                 yield from self.mark_positions("snapshot", key.rpartition("/")[2], positions)
         elif "plan" in entry:
-            yield from self.mark_copy(name, entry["state"].capitalize(), entry["plan"], entry["at"])
+            yield from self.mark_copy(name, ReplayRun.of_entry(entry), entry["plan"], entry["at"])
         elif (plan := entry.get("rewind")) and plan["topics"].get(self.topic) == self.topic_id:
             moves = plan["moves"].get(self.topic, ())
             yield from self.mark_rewind(name, entry["state"].capitalize(), plan["group"], moves)

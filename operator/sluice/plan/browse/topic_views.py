@@ -10,6 +10,7 @@ from datetime import datetime
 from sluice.api.objects import Body
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.plan.browse.group_views import GroupRow
+from sluice.plan.browse.hold_views import HoldSummary
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import AclBinding, TopicDescription, TopicPartition
@@ -38,6 +39,7 @@ class TopicRow(JsonView):
         offsets: from start to end, in all partitions. Commit markers, aborted and compacted records have offsets too.
         bytes: size of one replica.
         offline: number of partitions without a leader.
+        holds: the RetentionHolds that keep its records, as far as the person may list them.
     """
 
     name: str
@@ -50,6 +52,7 @@ class TopicRow(JsonView):
     bytes: int | None = None
     offline: int | None = None
     under_replicated: int | None = None
+    holds: tuple[HoldSummary, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from sluice.plan.browse.user_acls import Body, KafkaPermission, NameCoverage, UserAcls, is_allowing, list_sample_names
 from sluice.plan.text import join_some
+
+if TYPE_CHECKING:
+    from sluice.api.objects import Key
 
 _LOOKING: Final = frozenset({"Read", "Describe", "DescribeConfigs"})
 _EVERY, _PREFIX = 1_000_000, 1_000
@@ -77,12 +80,34 @@ def describe_missing_user(namespace: str, cluster: str, need: KafkaNeed, obstacl
     return f"{_describe_absence(namespace, cluster, need, obstacles)}. Create a User with acls: [{acl}]"
 
 
-def describe_missing_credentials(namespace: str, cluster: str, need: KafkaNeed, obstacles: Sequence[str]) -> str:
-    """As `describe_missing_user`, for a read-only cluster, where a new User gets no password and no ACLs."""
+def describe_unready_users(namespace: str, cluster: str, need: KafkaNeed, obstacles: Sequence[str]) -> str:
+    """As `describe_missing_user`, if the Users with the right ACLs only have to become ready."""
     return (
-        f"{_describe_absence(namespace, cluster, need, obstacles)}. Sluice can't give a new User access, because the "
-        "cluster is read-only. Use a command that accepts a file with existing Kafka credentials, such as "
-        "kubectl sluice topic list --config FILE (see docs/guides/laptop.md)"
+        f"{_describe_absence(namespace, cluster, need, obstacles)}. To see why a User isn't ready, run kubectl "
+        f"get users.sluice.dev -n {namespace}. If its cluster is restarting, try again afterwards"
+    )
+
+
+def describe_missing_credentials(
+    namespace: str, cluster: Key, need: KafkaNeed, obstacles: Sequence[str], external: Body
+) -> str:
+    """As `describe_missing_user`, for an external cluster whose Kafka users Sluice doesn't seem to manage.
+
+    A new User would get no access if the cluster is read-only, and another tool might delete its login.
+    """
+    from sluice.api.external import ExternalAuthenticationType  # a command with --config alone needs no models
+
+    absence = _describe_absence(namespace, str(cluster), need, obstacles)
+    authentication = external.get("authentication")
+    if authentication is None or ExternalAuthenticationType(authentication["type"]).by_token:
+        return (
+            f"{absence}. Use a command that accepts a file with the connection settings of an existing Kafka user, "
+            "such as kubectl sluice topic list --config FILE (see docs/guides/laptop.md)"
+        )
+    form = "" if namespace == cluster.namespace else f", and write it as {cluster.namespace}/NAME"
+    return (
+        f"{absence}. To connect as an existing Kafka user, such as a Strimzi KafkaUser, specify its Secret with "
+        f"--user SECRET{form}"
     )
 
 

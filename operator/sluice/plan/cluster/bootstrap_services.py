@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Final
 
+from sluice.api.base import ANNOTATE_COMMAND
 from sluice.api.cluster import BootstrapService
 from sluice.api.reasons import Reason
 from sluice.api.restore import ENDED_PHASES
@@ -34,6 +35,8 @@ class NameHolder(Enum):
     THIS_CLUSTER = auto()
     """Another Service of the same MessagingCluster."""
     STRIMZI = auto()
+    STRIMZI_AGAIN = auto()
+    """The Service that Sluice had created for the entry, which Strimzi has overwritten."""
     SOMEBODY_ELSE = auto()
 
 
@@ -63,6 +66,9 @@ def explain_withheld_name(found: BootstrapName, kafka_id: str, *, is_restoring: 
     if found.holder is NameHolder.THIS_CLUSTER:
         message = f"the cluster already has a Service {name} for another purpose. Remove it from spec.bootstrapServices"
         return Problem(Reason.CONFLICT, message)
+    if found.holder is NameHolder.STRIMZI_AGAIN:
+        # The revert in Git that has resumed Strimzi may have removed the confirmation too.
+        return Problem(Reason.CONFLICT, _describe_lost_name(name))
     if is_restoring:
         return Problem(Reason.STANDBY, _describe_restore(name, is_confirmed=is_confirmed), waiting=True)
     if not is_confirmed:
@@ -99,11 +105,27 @@ def _describe_confirmation(entry: BootstrapService, kafka_id: str) -> str:
     return message
 
 
+def _describe_lost_name(name: str) -> str:
+    return (
+        f"Strimzi has taken Service {name} back, so clients that connect to this name now reach the previous Kafka "
+        "cluster. Stop these clients, annotate the Kafka object with strimzi.io/pause-reconciliation=true "
+        f"({ANNOTATE_COMMAND}), wait for its ReconciliationPaused condition, and then delete the Service"
+    )
+
+
+def choose_reason(problems: Sequence[Problem]) -> Reason:
+    """The condition's reason. A conflict comes first, because clients may be using the wrong Kafka cluster."""
+    if any(problem.reason == Reason.CONFLICT for problem in problems):
+        return Reason.CONFLICT
+    return problems[0].reason
+
+
 def _describe_other_holder(name: str, holder: NameHolder) -> str:
     if holder is NameHolder.STRIMZI:
         return (
             f"Service {name} belongs to Strimzi, so Sluice doesn't change it. Annotate the Kafka object with "
-            "strimzi.io/pause-reconciliation=true, so that Strimzi doesn't create it again, and then delete the Service"
+            f"strimzi.io/pause-reconciliation=true ({ANNOTATE_COMMAND}), so that Strimzi doesn't create it again, and "
+            "then delete the Service"
         )
     return (
         f"Service {name} exists and doesn't belong to this cluster, so Sluice doesn't change it. Delete the Service "

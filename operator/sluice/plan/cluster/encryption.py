@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
-from sluice.api.base import GROUP
+from sluice.api.base import ANNOTATE_COMMAND, GROUP
 from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.api.reading import read
 from sluice.manifests import labels
@@ -95,7 +95,7 @@ def assess_pool_encryption(pool: NodePool, classes: Sequence[Body] | None, claim
             f"{subject}, but {name_items('volume', sorted(doubts), 'are')} not known to be encrypted ({first}: "
             f"{doubts[first]}). To move the data to encrypted volumes, add a pool with a class that encrypts, and "
             "remove this pool. If a volume is in fact encrypted, annotate its PersistentVolumeClaim with "
-            f'{VOUCH_ANNOTATION}="true"'
+            f'{VOUCH_ANNOTATION}="true" ({ANNOTATE_COMMAND})'
         )
     name = pool.storage.storage_class_name or _default(classes)
     if name is None:
@@ -106,7 +106,7 @@ def assess_pool_encryption(pool: NodePool, classes: Sequence[Body] | None, claim
         which = "StorageClass" if pool.storage.storage_class_name else "the default StorageClass"
         why = (
             f"{which} {name} isn't known to encrypt: {doubt}. If it does encrypt, an administrator can annotate it with"
-            f' {VOUCH_ANNOTATION}="true"'
+            f' {VOUCH_ANNOTATION}="true" ({ANNOTATE_COMMAND})'
         )
     else:
         return EncryptionVerdict(name, None, volumes_message)

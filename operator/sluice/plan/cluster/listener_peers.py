@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from sluice.api.cluster import MessagingClusterSpec
+from sluice.api.kubernetes import LabelSelector, NetworkPolicyPeer
 from sluice.api.listener import Listener
 from sluice.manifests.pdb_and_network_policies import OwnPods, PortRule
 
@@ -78,6 +79,31 @@ def _restrict_contested_ports(
         common = [peer for peer in rules.get(port, rule).peers if peer in rule.peers]
         rules[port] = PortRule(common, OwnPods.OPERATOR)  # the other listener may have certificates to verify
     return rules
+
+
+def list_effective_peers(spec: MessagingClusterSpec, listener: Listener) -> Sequence[NetworkPolicyPeer]:
+    """The peers to which the cluster's NetworkPolicy restricts a listener; empty if it doesn't restrict it."""
+    if not spec.network_policy.enabled:
+        return []
+    return listener.client_peers or spec.network_policy.client_peers
+
+
+def admits_everybody(peers: Sequence[NetworkPolicyPeer]) -> bool:
+    """Whether a rule with these peers admits all pods of all namespaces, or all addresses."""
+    return not peers or any(map(_matches_everybody, peers))
+
+
+def _matches_everybody(peer: NetworkPolicyPeer) -> bool:
+    if peer.ip_block is not None:
+        return peer.ip_block.cidr.endswith("/0") and not peer.ip_block.except_
+    # Without a namespace selector, a peer matches only pods in the cluster's namespace.
+    if peer.namespace_selector is None:
+        return False
+    return _selects_all(peer.namespace_selector) and _selects_all(peer.pod_selector)
+
+
+def _selects_all(selector: LabelSelector | None) -> bool:
+    return selector is None or not (selector.match_labels or selector.match_expressions)
 
 
 def _find_separate_rule(spec: MessagingClusterSpec, listener: Listener) -> PortRule | None:

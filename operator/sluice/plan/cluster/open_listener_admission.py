@@ -11,6 +11,7 @@ from sluice.api.objects import Body
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType
+from sluice.plan.cluster.listener_peers import admits_everybody, list_effective_peers
 from sluice.plan.cluster.listeners import admits_workers
 from sluice.plan.problem import Problem
 
@@ -50,14 +51,19 @@ def warn_of_forbidden_listeners(body: Body) -> list[str]:
 
 
 def warn_of_unprotected_listeners(body: Body, old_body: Body | None, dependents: Sequence[Body]) -> Iterator[str]:
-    """Warnings for new or changed listeners without authentication or TLS. ``dependents`` refer to the cluster."""
+    """Warnings for changes to listeners without authentication or TLS. ``dependents`` refer to the cluster."""
     spec, old_spec = _read_spec(body), _read_spec(old_body)
     if spec is None:
         return
     stored = _list_open_listeners(old_body)
     for listener in _list_open_listeners(body):
-        if not any(_is_unchanged(listener, old) for old in stored):
-            yield from _warn_of_missing_peers(spec, listener)
+        is_changed = not any(_is_unchanged(listener, old) for old in stored)
+        peers = list_effective_peers(spec, listener)
+        # The cluster's networkPolicy can expose a listener that hasn't changed itself.
+        has_other_peers = old_spec is None or peers != list_effective_peers(old_spec, listener)
+        if (is_changed or has_other_peers) and admits_everybody(peers):
+            yield _describe_exposure(spec, listener)
+        if is_changed:
             yield from _warn_of_unfit_user(listener, body["metadata"]["namespace"], dependents)
     if spec.image is not None and _list_open_listeners(body) and not stored:
         yield (
@@ -72,13 +78,19 @@ def warn_of_unprotected_listeners(body: Body, old_body: Body | None, dependents:
         )
 
 
-def _warn_of_missing_peers(spec: MessagingClusterSpec, listener: Listener) -> Iterator[str]:
-    policy = spec.network_policy
-    if policy.enabled and not policy.client_peers and not listener.client_peers:
-        yield (
-            f"anyone who can reach listener {listener.name} has the access of User {listener.user}: to limit who can "
-            "connect, set the listener's clientPeers"
-        )
+def _describe_exposure(spec: MessagingClusterSpec, listener: Listener) -> str:
+    if not spec.network_policy.enabled:
+        advice = "remove networkPolicy.enabled: false and set the listener's clientPeers, or use your own NetworkPolicy"
+    elif listener.client_peers:
+        advice = "narrow the listener's clientPeers, which match all pods or all addresses"
+    elif spec.network_policy.client_peers:
+        advice = "set the listener's clientPeers, because networkPolicy.clientPeers match all pods or all addresses"
+    else:
+        advice = "set the listener's clientPeers"
+    return (
+        f"anyone who can reach listener {listener.name} has the access of User {listener.user}: to limit who can "
+        f"connect, {advice}"
+    )
 
 
 def _warn_of_unfit_user(listener: Listener, namespace: str, dependents: Sequence[Body]) -> Iterator[str]:

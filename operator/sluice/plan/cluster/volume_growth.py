@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Any, Final, NamedTuple
 
+from sluice.api.base import ANNOTATE_COMMAND
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
 from sluice.plan.cluster.disk_forecast import WINDOW, DiskSample, measure_growth
@@ -189,7 +190,7 @@ def complete_growth_plan(plan: GrowthPlan, volume: GrowingVolume, now: datetime)
         return plan
     message = (
         f"{plan.trouble.message}. The node pool is no longer in the spec, so change the claim's annotation "
-        f"{labels.GROW_TO_ANNOTATION} instead of storage.growTo"
+        f"{labels.GROW_TO_ANNOTATION} ({ANNOTATE_COMMAND}) instead of storage.growTo"
     )
     return replace(plan, trouble=replace(plan.trouble, message=message))
 

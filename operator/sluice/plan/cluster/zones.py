@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from sluice.api.base import ANNOTATE_COMMAND
 from sluice.api.cluster import NodePool
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
@@ -118,7 +119,7 @@ def list_zone_refusals(pool: NodePool, nodes: Iterable[tuple[Node, NodeLocation]
             f"the zones field of node pool {pool.name} can't be applied, because Sluice can't determine the zone of "
             f"{name_items('volume', unknown)}. Check that the Kubernetes nodes have the label "
             f"{pool.rack_topology_key}, and that the operator is permitted to get persistentvolumes and list nodes. "
-            f"Alternatively, set the zone of each volume yourself: kubectl annotate pvc {unknown[0]} "
+            f"Alternatively, set the zone of each volume yourself: {ANNOTATE_COMMAND} pvc {unknown[0]} "
             f"{labels.ZONE_ANNOTATION}=ZONE"
         )
     return refusals

@@ -21,7 +21,7 @@ from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time, sort_findings
 from sluice.plan.doctor.leftover_data import diagnose_leftover_data
 from sluice.plan.doctor.node_requests import diagnose_node_requests
-from sluice.plan.doctor.object_advice import SOON, diagnose_object
+from sluice.plan.doctor.object_advice import SOON, diagnose_object, is_dry_run
 from sluice.plan.doctor.open_listeners import diagnose_open_listeners
 from sluice.plan.doctor.pods_and_volumes import (
     diagnose_lost_volume,
@@ -111,7 +111,8 @@ def diagnose_cluster(facts: ClusterFacts, now: datetime) -> list[DoctorFinding]:
     stopped = "Pod" not in facts.hidden and is_stopped(facts.cluster, facts.pods)
     findings = list(_diagnose_resource(facts, now))
     for body in facts.objects:
-        findings += diagnose_object(body, now)
+        if not is_dry_run(body):
+            findings += diagnose_object(body, now)
     findings += _diagnose_partitions(facts)
     findings += _diagnose_pods(facts, now)
     if not stopped:

@@ -201,7 +201,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         "kubectl -n {namespace} get deletedtopics.sluice.dev",
     ),
     Reason.BELOW_FLOOR: Advice(Severity.ERROR, _SPEC),
-    Reason.HOLD_BROKEN: Advice(Severity.CRITICAL, "nothing else, but records that should have been kept were deleted"),
+    Reason.HOLD_BROKEN: Advice(Severity.CRITICAL, "nothing else, but records that should have been kept may be lost"),
     Reason.UNCONSUMED_AT_RISK: Advice(Severity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Severity.ERROR, "the group: it has missed records"),
     Reason.OPEN_TRANSACTION: Advice(Severity.WARNING, "consumers with read_committed, until the transaction ends"),
@@ -296,6 +296,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         "the replay, until other users approve its plan",
         "kubectl sluice replay plan {name} -n {namespace}",
     ),
+    Reason.WAITING_FOR_REPLAY: Advice(
+        Severity.NOTE, "the dry run's plan, until the other replay ends", "kubectl sluice replay list -n {namespace}"
+    ),
     Reason.HOLDING: Advice(Severity.WARNING, _REST, transient=True),
     Reason.SUSPENDED: Advice(Severity.NOTE, _REST, "kubectl sluice replay resume {name} -n {namespace}"),
     Reason.CANCELLED: Advice(Severity.NOTE, _REST),
@@ -346,6 +349,11 @@ def is_finished(body: Body) -> bool:
     if body["kind"] == "Erasure":
         return "phase" in status and (status.get("result") or {}).get("phase") == status["phase"]
     return body["kind"] == "ReplayJob" and status.get("phase") in ENDED
+
+
+def is_dry_run(body: Body) -> bool:
+    """Whether the object is a replay that is only planned. Its refusal is an answer, and nothing depends on it."""
+    return body["kind"] == "ReplayJob" and bool((body.get("spec") or {}).get("dryRun"))
 
 
 def is_standing_by(body: Body) -> bool:

@@ -270,7 +270,10 @@ def _describe_ahead(ahead: RecordAhead) -> str:
 
 def timed_out_result(status: ErasureStatus, now: datetime, ahead: RecordAhead | None = None) -> ErasureResult:
     """The result when Kafka hasn't removed the key's records within `ERASURE_TIMEOUT`."""
-    check = "Check that all brokers of the topic and their log cleaners are running, and that no transaction stays open"
+    check = (
+        "Check that all brokers of the topic and their log cleaners are running, that no transaction stays open, and "
+        "that no other tool resets the topic's settings"
+    )
     why = (
         f"Sluice couldn't verify within {describe_duration(ERASURE_TIMEOUT)} that the key's records were removed from "
         f"all replicas. {f'{_describe_ahead(ahead)}. Wait for that time' if ahead else check}. Then erase the key "

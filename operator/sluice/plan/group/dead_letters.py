@@ -9,18 +9,19 @@ from typing import Final, NamedTuple
 
 from sluice.api.base import Condition
 from sluice.api.choices import DeadLetterFormat
-from sluice.api.dead_letters import REASON_HEADER
+from sluice.api.dead_letters import REASON_HEADER, find_root_cause
 from sluice.api.group_dead_letters import DeadLetters, DeadLettersStatus
 from sluice.api.objects import Cluster
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.api.retention_status import Finding
 from sluice.plan.group.lag import BatchTime, Lag, PartitionEnds
 from sluice.plan.offset_at_time import is_dated
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.record_redaction import strip_record_text
 from sluice.plan.released_messages import translate_dead_letters_message
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.tenant.used_names import NameKind, UsedName
-from sluice.plan.text import format_count
+from sluice.plan.text import format_count, name_items
 from sluice.plan.times import format_time
 
 HOUR_SECONDS: Final = 3600.0
@@ -31,6 +32,11 @@ _MARK_SECONDS: Final = 60.0
 
 Offsets = Mapping[int, int]
 """An offset in each partition of one topic."""
+LATEST_RECORDS: Final = 100
+"""Waiting dead letters whose reasons are read."""
+_PARTITIONS: Final = 10
+_MOST_READS: Final = 30
+"""Fetch requests for a topic's reasons. A partition needs several if gaps separate its latest dead letters."""
 MOST_REASONS: Final = 5
 LONGEST_REASON: Final = 160
 NO_REASON: Final = "(no reason in its headers)"
@@ -55,13 +61,16 @@ _NAMES: Final[Mapping[DeadLetterFormat, tuple[bytes, ...]]] = {
 }
 
 
-def count_deleted_unread(previous: Offsets, reached: Offsets, starts: Offsets) -> int:
+def count_deleted_unread(previous: Offsets, reached: Offsets, gaps: RangesByPartition, starts: Offsets) -> int:
     """Number of offsets that were deleted since the partitions had the ``previous`` starts, and that still waited.
 
-    ``reached`` are the offsets before which no dead letter waited then.
+    ``reached`` are the offsets before which no dead letter waited then, and ``gaps`` are later ones that didn't wait.
     """
-    first_waiting = {number: max(previous.get(number, 0), reached.get(number, 0)) for number in starts}
-    return sum(max(0, start - first_waiting[number]) for number, start in starts.items())
+    count = 0
+    for number, start in starts.items():
+        first_waiting = max(previous.get(number, 0), reached.get(number, 0))
+        count += (OffsetRanges.between(first_waiting, start) - gaps.get(number, NO_OFFSETS)).count
+    return count
 
 
 def deleted_message(topic: str, deleted: Finding) -> str:
@@ -72,14 +81,15 @@ def deleted_message(topic: str, deleted: Finding) -> str:
     )
 
 
-def measure_waiting(ends: PartitionEnds, batch: BatchTime | None, now: float) -> Lag:
-    """Number and age of the records between two offsets, given the first batch with records there."""
+def measure_waiting(ends: PartitionEnds, batch: BatchTime | None, now: float, gaps: OffsetRanges = NO_OFFSETS) -> Lag:
+    """Number and age of the records between two offsets and outside ``gaps``, given the first batch with records."""
     start = ends.start if batch is None else batch.last + 1 if batch.control else max(ends.start, batch.first)
-    if start >= ends.end:
+    records = (OffsetRanges.between(start, ends.end) - gaps).count
+    if not records:
         return Lag(0, 0.0)
     if batch is None or batch.control or not is_dated(batch.timestamp_ms):
-        return Lag(ends.end - start, None)
-    return Lag(ends.end - start, max(0.0, now - batch.timestamp_ms / 1000))
+        return Lag(records, None)
+    return Lag(records, max(0.0, now - batch.timestamp_ms / 1000))
 
 
 class EndsAtTime(NamedTuple):
@@ -100,7 +110,7 @@ def update_marks(marks: Sequence[EndsAtTime], now: EndsAtTime) -> list[EndsAtTim
 
 @dataclass(frozen=True)
 class WaitingLetters:
-    """Dead letters that no Redrive has read, and that weren't given up.
+    """Dead letters that no Redrive has handled, and that weren't given up.
 
     Attributes:
         records: their number, in offsets.
@@ -168,6 +178,16 @@ def describe_notes(unshown: str | None, skipper: str | None) -> str:
     return notes
 
 
+def describe_sharing(topic: str, other_groups: Sequence[str]) -> str:
+    """A sentence for the end of the condition if other groups have the same dead-letter topic; otherwise empty."""
+    if not other_groups:
+        return ""
+    return (
+        f". Warning: {topic} is also the dead-letter topic of {name_items('group', other_groups)}, whose dead letters "
+        "are counted, sent and given up together with this group's. To separate them, give each group its own topic"
+    )
+
+
 def find_own_topic_problem(letters: str | None, consumed: Sequence[str]) -> str | None:
     """The problem if a group's dead-letter topic is one that it consumes; else None."""
     if letters is None or letters not in consumed:
@@ -187,12 +207,36 @@ def failure_reason(format_: DeadLetterFormat, headers: Headers) -> str:
     # Of repeated headers, `dict` keeps the last. With SmallRye, the first is the latest.
     latest = dict(headers[::-1] if format_ is DeadLetterFormat.SMALL_RYE else headers)
     value = next((found for name in _NAMES[format_] if (found := latest.get(name))), b"")
+    if format_ is DeadLetterFormat.SPRING and not value:  # Spring Cloud Stream
+        value = find_root_cause(latest.get(b"x-exception-stacktrace")) or latest.get(b"x-exception-fqcn") or b""
     if format_ is DeadLetterFormat.STREAMS:
         value = value.partition(b":")[0]  # the class may be followed by the message
     # A character has at most four bytes in UTF-8.
     text = value[: 4 * LONGEST_REASON].decode(errors="replace")
     line = strip_record_text("".join(char if char.isprintable() else " " for char in text)).strip()
     return (line if len(line) <= LONGEST_REASON else f"{line[: LONGEST_REASON - 1]}…") or NO_REASON
+
+
+def choose_reason_reads(waiting: RangesByPartition) -> list[tuple[int, OffsetRanges]]:
+    """The offsets of about `LATEST_RECORDS` dead letters: the latest of the partitions in which most are waiting.
+
+    Each item has a partition, and offsets that are close enough together for one Fetch request.
+    """
+    sizes = {number: offsets.count for number, offsets in waiting.items() if offsets}
+    chosen = sorted(sizes, key=lambda number: -sizes[number])[:_PARTITIONS]
+    total = sum(sizes[number] for number in chosen)
+    reads = []
+    for number in chosen:
+        share = max(2, LATEST_RECORDS * sizes[number] // total)  # the last offset may be a transaction's marker
+        latest = waiting[number].keep_last(share)
+        for _ in range(_MOST_READS // len(chosen)):
+            if not latest:
+                break
+            _, end = latest.ranges[-1]
+            near = latest.within(end - LATEST_RECORDS, end)
+            reads.append((number, near))
+            latest -= near
+    return reads
 
 
 def rank_reasons(reasons: Iterable[str], before: Sequence[str]) -> list[str]:

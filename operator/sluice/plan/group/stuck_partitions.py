@@ -10,6 +10,7 @@ from sluice.api.group_lag import StuckPartition
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.plan.group.lag import Lag, PartitionEnds
+from sluice.plan.group.members import AssignedMember
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.text import format_count
 from sluice.plan.times import format_time, guess_time
@@ -28,6 +29,7 @@ class StalledOffset(NamedTuple):
         end: the partition's end offset when the stall began.
         attended: seconds since then in which the group had members.
         blocked: whether a transaction is open there, which consumers of committed records can't pass.
+        busy_for: seconds for which the partition's member still counts as busy after a commit in another partition.
     """
 
     offset: int | None
@@ -35,6 +37,7 @@ class StalledOffset(NamedTuple):
     end: int
     attended: float = 0.0
     blocked: bool = False
+    busy_for: float = 0.0
 
 
 Waits = dict[TopicPartition, StalledOffset]
@@ -43,7 +46,9 @@ Waits = dict[TopicPartition, StalledOffset]
 def read_stalls(stuck: Sequence[StuckPartition], *, blocked: bool) -> Waits:
     """Rebuild the stalled offsets from a group's ``status.stuck``, after the operator has started."""
     return {
-        TopicPartition(part.topic, part.partition): StalledOffset(part.offset, part.since, -1, STUCK_SECONDS, blocked)
+        TopicPartition(part.topic, part.partition): StalledOffset(
+            part.offset, part.since, -1, STUCK_SECONDS, blocked, STUCK_SECONDS if part.member_busy else 0.0
+        )
         for part in stuck
     }
 
@@ -80,29 +85,61 @@ def update_stalls(
     return stalls
 
 
+def note_busy_members(
+    waits: Waits,
+    members: Sequence[AssignedMember],
+    committed_before: Mapping[TopicPartition, int] | None,
+    committed: Mapping[TopicPartition, int],
+    attended: float,
+) -> Waits:
+    """Note the stalls whose member has committed in another partition since the last scan, ``attended`` seconds ago.
+
+    A consumer with a backlog in several partitions may work through one of them first. After its last commit there, it
+    gets the same time for the waiting partition as any other consumer. ``committed_before`` is None in the first scan.
+    """
+    attended = min(max(attended, 0.0), LONGEST_STEP_SECONDS)
+    noted = {place: wait._replace(busy_for=max(0.0, wait.busy_for - attended)) for place, wait in waits.items()}
+    if committed_before is None or not waits:
+        return noted
+    for member in members:
+        advanced = {place for place in member.partitions if committed.get(place, -1) > committed_before.get(place, -1)}
+        for place in member.partitions:
+            has_advanced_elsewhere = len(advanced) > (place in advanced)
+            if place in noted and has_advanced_elsewhere:
+                noted[place] = noted[place]._replace(busy_for=STUCK_SECONDS)
+    return noted
+
+
 def find_stuck_partitions(waits: Waits, ends: Mapping[TopicPartition, PartitionEnds]) -> list[StuckPartition]:
-    """Partitions whose offset has stood for five minutes while records arrived: oldest first, blocked ones last."""
+    """Partitions whose offset has stood for five minutes while records arrived: oldest first, blocked ones last.
+
+    Those whose member is busy come after the others, because the condition can only offer to skip in the first one.
+    """
     stuck = sorted(
-        (wait.blocked, wait.since.replace(microsecond=0), place, wait.offset)
+        (wait.blocked, wait.busy_for > 0, wait.since.replace(microsecond=0), place, wait.offset)
         for place, wait in waits.items()
         if wait.attended >= STUCK_SECONDS and (place not in ends or ends[place].end > wait.end)
     )
     return [
-        StuckPartition(topic=place.topic, partition=place.partition, offset=offset, since=since)
-        for _, since, place, offset in stuck[:MOST_LISTED]
+        StuckPartition(
+            topic=place.topic, partition=place.partition, offset=offset, since=since, member_busy=is_busy or None
+        )
+        for _, is_busy, since, place, offset in stuck[:MOST_LISTED]
     ]
 
 
 def format_skip_command(group: str, namespace: str, stuck: StuckPartition) -> str | None:
-    """The command that skips the record at which a ConsumerGroup is stuck; None if that record isn't known.
+    """The command that skips the record at which a ConsumerGroup is stuck; None if no record is to blame.
 
-    Its offset is absolute, so that running it twice doesn't skip a second record.
+    Its offset is absolute, so that running it twice doesn't skip a second record. It only moves forward, because the
+    group may get past the record before somebody runs the command, or before the consumers stop.
     """
-    if stuck.next_record is None:
+    if stuck.next_record is None or stuck.member_busy:
         return None
     following = stuck.next_record + 1
     to = str(following) if guess_time(following) is None else f"offset:{following}"
-    return f"kubectl sluice group rewind {group} --topic {stuck.topic}:{stuck.partition} --to {to} -n {namespace}"
+    place = f"{stuck.topic}:{stuck.partition}"
+    return f"kubectl sluice group rewind {group} --topic {place} --to {to} --only-forward -n {namespace}"
 
 
 def format_next_record(stuck: StuckPartition) -> str:
@@ -117,7 +154,7 @@ def _advise_skip(group: Key, stuck: StuckPartition) -> str:
     if command is None:
         return (
             ". Sluice couldn't read which record is next. To skip the record, take its offset from the consumer's log,"
-            " and rewind that partition to the offset after it"
+            " and move that partition to the offset after it with kubectl sluice group rewind --only-forward"
         )
     return f". To skip the record at {format_next_record(stuck)}, run {command}"
 
@@ -135,8 +172,14 @@ def explain_stuck(group: Key, stuck: Sequence[StuckPartition], waits: Waits) -> 
             " transaction ends. If it has been open for too long, find the producer with kafka-transactions.sh"
             " describe-producers"
         )
-    skip = _advise_skip(group, first)
-    return Reason.NO_COMMITS, (
+    problem = (
         f"the group {where} in {first.topic}-{first.partition} since {format_time(first.since)}, although new records"
-        f" are arriving{more}: check the log of the partition's consumer for a record that it fails to process{skip}"
+        f" are arriving{more}"
     )
+    check = "check the log of the partition's consumer for a record that it fails to process"
+    if first.member_busy:
+        return Reason.NO_COMMITS, (
+            f"{problem}: {check}. If there is none, wait or add consumers, because that consumer is committing offsets"
+            " in other partitions and may not have reached this one yet"
+        )
+    return Reason.NO_COMMITS, f"{problem}: {check}{_advise_skip(group, first)}"

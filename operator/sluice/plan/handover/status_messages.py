@@ -7,6 +7,7 @@ from itertools import accumulate
 from typing import Any, Final
 
 from sluice.api.archive import HandoverStatus
+from sluice.api.base import ANNOTATE_COMMAND
 from sluice.api.standby import CANCEL_SWITCHOVER, StrandedRange
 from sluice.plan.standby.handover import Handover, HandoverStage, LossReport
 from sluice.plan.text import format_count, join_sentences, name_items
@@ -94,7 +95,9 @@ def _describe_stage(handover: Handover, detail: str) -> list[str]:
         HandoverStage.CLOSED: f"this cluster is closed, and is waiting for {request.cluster} to take over",
     }[handover.stage]
     deadline = f"the switchover's deadline is {format_ms(request.deadline_ms)}" if request.deadline_ms else ""
-    cancel = f"to cancel the switchover, annotate the Archive with {CANCEL_SWITCHOVER}={request.id}"
+    cancel = (
+        f"to cancel the switchover, annotate the Archive with {CANCEL_SWITCHOVER}={request.id} ({ANNOTATE_COMMAND})"
+    )
     return [state, detail, deadline, cancel]
 
 

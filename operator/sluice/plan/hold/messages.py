@@ -12,7 +12,7 @@ from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, Dele
 from sluice.plan.hold.steps import HoldFacts
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.text import describe_bytes, join_some, name_items
-from sluice.plan.times import describe_duration
+from sluice.plan.times import describe_duration, format_time
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.record_lifetime import policies_in
 from sluice.plan.user.acl_lockout import SETTING
@@ -42,7 +42,7 @@ def describe_active_hold(hold: RetentionHold, facts: HoldFacts, seconds: float, 
         sentences.append(
             f"Sluice only watches {name_items('topic', watched)} and can't enforce the hold, because {why}. Users who "
             f"are allowed to delete topics or records in Kafka can still do so. Every {seconds:.0f} seconds, Sluice "
-            "resets cleanup.policy to an empty value if it was changed, and reports any records that were deleted"
+            "checks for deleted records and for a changed cleanup.policy, which it reports and empties again"
         )
     if hold.deleting:
         sentences.append("This object is being deleted, but remains until the hold is released")
@@ -50,7 +50,7 @@ def describe_active_hold(hold: RetentionHold, facts: HoldFacts, seconds: float, 
 
 
 def describe_hold_damage(hold: RetentionHold, facts: HoldFacts, first_offsets: Mapping[str, int]) -> str | None:
-    """Describe the topics and records that were deleted despite the hold; None if there are none.
+    """Describe the topics and records that were or may have been deleted despite the hold; None if there are none.
 
     ``first_offsets``: by topic, the sum of its partitions' first offsets, where all are known.
     """
@@ -70,7 +70,22 @@ def describe_hold_damage(hold: RetentionHold, facts: HoldFacts, first_offsets: M
         )
     if truncated:
         sentences.append(f"records were deleted in Kafka despite the hold ({join_some(truncated)})")
+    if resets := describe_policy_resets(hold):
+        sentences.append(resets)
     return "; ".join(sentences) or None
+
+
+def describe_policy_resets(hold: RetentionHold) -> str | None:
+    """Describe the changes of ``cleanup.policy`` that somebody has made despite the hold; None if there are none."""
+    resets = hold.status.policy_reset_at
+    if not resets:
+        return None
+    return (
+        f"records may be lost, because someone changed {CLEANUP_POLICY} of {name_items('topic', sorted(resets))} "
+        f"despite the hold, which lets Kafka delete or compact records (first found at "
+        f"{format_time(min(resets.values()))}). Stop the tool that changes this setting, such as Strimzi's Topic "
+        "Operator. Then create a new hold, and release this one"
+    )
 
 
 def describe_hold_end(

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from sluice.api.base import API_VERSION, describe_problem
 from sluice.api.objects import KINDS
 from sluice.api.topic import UNCLEAN_ELECTION
+from sluice.plan.archive.internal_topics import INTERNAL_TOPICS
 
 _OBJECT_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
 _LONGEST: Final = 253
@@ -23,6 +24,8 @@ _DIGEST: Final = 8
 NAMED_BY: Final = {kind: KINDS[kind].name_field for kind in ("Topic", "User", "ConsumerGroup")}
 """For each kind that is imported, the field of its spec with the name in Kafka, where that isn't the object's own."""
 _MIN_ISR: Final = "min.insync.replicas"
+_OF_STRIMZI: Final = ("__strimzi_", "__strimzi-")
+"""Prefixes of the topics of Strimzi's canary, and of the Topic Operator in its older releases."""
 
 
 @dataclass
@@ -39,7 +42,7 @@ class Conversion:
         ignored: parts of the input that weren't asked for.
         stops: things that worked for clients of the old cluster, and that the manifests don't provide.
         precautions: steps of a move without which clients would fail, although the manifests are complete.
-        rejections: reasons for which admission would reject a manifest as it is written.
+        rejections: things to confirm or correct first, such as the reasons for which admission would reject a manifest.
     """
 
     manifests: list[dict[str, Any]] = field(default_factory=list)
@@ -93,6 +96,11 @@ def explain_undeclarable(key: str, value: str, replicas: int) -> str | None:
     if key == _MIN_ISR and int(value) > replicas:
         return f"{value} is more than the topic's number of replicas"
     return None
+
+
+def is_internal_topic(name: str) -> bool:
+    """Whether brokers or their operator keep this topic for themselves, so that nobody needs a Topic for it."""
+    return name in INTERNAL_TOPICS or name.startswith(_OF_STRIMZI)
 
 
 def object_names(names: Iterable[str], taken: Collection[str] = ()) -> dict[str, str]:

@@ -7,10 +7,18 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from sluice.api.base import ClusterReference
+from sluice.api.containers import OWN_PREFIX
 from sluice.api.objects import Body, cluster_key
 from sluice.api.topic import DEFAULT_REPLICAS
 from sluice.api.user import AuthenticationType, Operation, ResourceType
-from sluice.plan.importing.conversion import NAMED_BY, Conversion, explain_undeclarable, imported_manifest, object_names
+from sluice.plan.importing.conversion import (
+    NAMED_BY,
+    Conversion,
+    explain_undeclarable,
+    imported_manifest,
+    is_internal_topic,
+    object_names,
+)
 from sluice.plan.importing.inventory import (
     Inventory,
     NameOwner,
@@ -123,7 +131,11 @@ class Importer:
         """Add a Topic manifest to ``made`` for each topic without an object, and report the topics that get none."""
         topics = self._inventory.topics
         reserved = {name for name, topic in topics.items() if topic.internal or is_reserved(name)}
-        self.made.skipped += [f"Topic {name}: reserved for Kafka or Sluice" for name in sorted(reserved)]
+        for name in sorted(reserved):
+            if topics[name].internal or is_internal_topic(name) or name.startswith(OWN_PREFIX):
+                self.made.skipped.append(f"Topic {name}: reserved for Kafka or Sluice")
+            else:
+                self.made.undeclared.append(f"topic {name}: a Topic can't manage a topic whose name starts with __")
         acls = set(self._inventory.acls)
         # `real` is the name in Kafka, and `name` is that of the new object.
         for real, name in self._list_undeclared("Topic", topics.keys() - reserved).items():
@@ -299,7 +311,11 @@ class Importer:
         """Add a ConsumerGroup to ``made`` for each group that has offsets in existing topics, and no object."""
         groups = self._inventory.groups
         own = {name for name in groups if is_reserved(name)}
-        self.made.skipped += [f"ConsumerGroup {name}: reserved for Sluice" for name in sorted(own)]
+        for name in sorted(own):
+            if name.startswith(OWN_PREFIX):
+                self.made.skipped.append(f"ConsumerGroup {name}: reserved for Sluice")
+            else:
+                self.made.undeclared.append(f"group {name}: groups whose names start with __ aren't imported")
         unread = self._inventory.unread
         # `real` is the name in Kafka, and `name` is that of the new object.
         for real, name in self._list_undeclared("ConsumerGroup", groups.keys() - own).items():
@@ -317,7 +333,7 @@ class Importer:
             elif group.type == SHARE:
                 self.made.undeclared.append(f"share group {real}")
             else:
-                self.made.undeclared.append(f"group {real}: it has no committed offsets")
+                self.made.undeclared.append(f"group {real}: it has no committed offsets in existing topics")
 
 
 def acls_of(bindings: Iterable[AclBinding]) -> tuple[list[dict[str, Any]], str | None]:

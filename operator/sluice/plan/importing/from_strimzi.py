@@ -12,8 +12,14 @@ from sluice.api.containers import OWN_PREFIX
 from sluice.api.objects import Body
 from sluice.api.topic import DEFAULT_PARTITIONS, DEFAULT_REPLICAS
 from sluice.api.user import AuthenticationType, Operation, PatternType, ResourceType
-from sluice.plan.importing.conversion import Conversion, explain_undeclarable, imported_manifest, is_object_name
-from sluice.plan.importing.old_cluster import OldCluster, build_full_access, name_principal
+from sluice.plan.importing.conversion import (
+    Conversion,
+    explain_undeclarable,
+    imported_manifest,
+    is_internal_topic,
+    is_object_name,
+)
+from sluice.plan.importing.old_cluster import FULL_ACCESS, OldCluster, build_full_access, name_principal
 from sluice.plan.importing.strimzi_fields import (
     PLACEHOLDER,
     RENDER_FIRST,
@@ -43,8 +49,11 @@ from sluice.plan.topic.config_validation import find_faults
 from sluice.plan.user.ineffective_acls import find_host_problem, name_problem, operations_problem, unchecked_operations
 from sluice.versions import DEFAULT_KAFKA_VERSION
 
-_PAUSED: Final = {"pause-reconciliation": "true", "managed": "false"}
-"""Annotations of Strimzi's, without their domain, and the values with which it leaves an object alone."""
+_PAUSED: Final = {
+    "KafkaTopic": {"pause-reconciliation": "true", "managed": "false"},
+    "KafkaUser": {"pause-reconciliation": "true"},
+}
+"""By kind, annotations of Strimzi's without their domain, and the values with which it leaves an object alone."""
 _TOP_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "spec", "status"})
 _METADATA_FIELDS: Final = frozenset({"name", "namespace", "labels", "annotations", *SET_BY_KUBERNETES})
 _LONGEST_LIFETIME_DAYS: Final = 240
@@ -134,8 +143,13 @@ def convert_topics_and_users(
                 f"{draft.called}: topic {name} gets no Topic, and its clients may lose access, because names that"
                 f" start with {OWN_PREFIX} are reserved for Sluice. First move them to a topic with another name"
             )
+        elif is_internal_topic(name):
+            conversion.skipped.append(f"{draft.called}: topic {name} is an internal topic")
         else:
-            conversion.skipped.append(f"{draft.called}: reserved for Kafka or Sluice")
+            conversion.left_out.append(
+                f"{draft.called}: topic {name} gets no Topic, because a Topic can't manage a topic whose name starts"
+                f" with __ or {OWN_PREFIX}. Manage this topic with Kafka's own tools"
+            )
     _add_drafts(drafts, conversion)
 
 
@@ -205,7 +219,7 @@ def _draft_manifest(body: Part, cluster: str, namespace: str | None, old: OldClu
     draft.body = imported_manifest(kind, name, namespace, cluster, name_in_kafka, spec)
     if not namespace:
         del draft.body["metadata"]["namespace"]
-    _copy_marks(metadata, draft)
+    _copy_marks(metadata, _PAUSED[body["kind"]], draft)
     return draft
 
 
@@ -237,16 +251,16 @@ def _explain_unread(path: str) -> str:
     return f"{path} has no equivalent in Sluice. {advice}"
 
 
-def _copy_marks(metadata: Part, draft: _Draft) -> None:
+def _copy_marks(metadata: Part, pausing: Mapping[str, str], draft: _Draft) -> None:
     """Copy the labels and annotations in ``metadata`` to the ``draft``, except those of Strimzi and deployment tools.
 
-    If an annotation keeps Strimzi from reconciling the object, the new object is paused too.
+    If the object has one of the ``pausing`` annotations, the new object is paused too.
     """
     owners, is_paused = set(), False
     for part in ("labels", "annotations"):
         for mark, value in read_fields(metadata.get(part), f"metadata.{part}").items():
             if is_strimzi_mark(key := str(mark)):
-                is_paused |= part == "annotations" and _PAUSED.get(key.partition("/")[2]) == str(value).lower()
+                is_paused |= part == "annotations" and pausing.get(key.partition("/")[2]) == str(value).lower()
             elif is_owner_mark(key):
                 owners.add(key)
             elif isinstance(value, str | None):
@@ -339,7 +353,9 @@ def _convert_user(
         spec |= _convert_credentials(name, method, authentication, draft)
     else:
         spec |= _keep_credentials(name, method, authentication, draft, old)
-    if old is not None and old.allows_everything(name_principal(name, strimzi_type)):
+    if old is not None and old.keeps_full_access(
+        name_principal(name, strimzi_type), has_acls=fields.has("authorization")
+    ):
         spec["acls"] = _allow_everything(fields, draft)
     elif acls := _convert_acls(fields.inside("authorization"), draft):
         spec["acls"] = acls
@@ -407,13 +423,10 @@ def _keep_credentials(
 
 
 def _allow_everything(fields: StrimziFields, draft: _Draft) -> list[dict[str, Any]]:
-    draft.notes.append(
-        "the old cluster allowed this user everything, so the User may do everything with topics, groups and"
-        " transactional ids. It can't change ACLs, passwords or the cluster's settings"
-    )
+    draft.notes.append(f"the old cluster allowed this user everything, so the User {FULL_ACCESS}")
     if fields.take("authorization") is not None:
         draft.left_out.append(
-            "spec.authorization isn't converted, because the old cluster didn't check this user's ACLs. To restrict"
+            "spec.authorization isn't converted, because Kafka doesn't check the ACLs of a super user. To restrict"
             " the user, replace the User's acls"
         )
     return build_full_access(has_credentials=True)
@@ -563,13 +576,27 @@ def select_objects(documents: Iterable[Any], chosen: str | None, report: Convers
 
 
 def _describe_missing_authorizer(kafka: Body, bodies: Iterable[Body]) -> Iterator[str]:
-    """A note if a Strimzi Kafka checks no ACLs, and some of these objects are its users."""
-    clusters = {find_cluster_label(body) for body in bodies if body["kind"] == "KafkaUser"}
-    has_users = not clusters.isdisjoint({None, str(get_part(kafka, "metadata").get("name"))})
-    if has_users and not get_part(get_part(kafka, "spec"), "kafka").get("authorization"):
+    """Notes if a Strimzi Kafka checks no ACLs, and some of these objects are its users."""
+    owners = (None, str(get_part(kafka, "metadata").get("name")))
+    users = [body for body in bodies if body["kind"] == "KafkaUser" and find_cluster_label(body) in owners]
+    if users and not get_part(get_part(kafka, "spec"), "kafka").get("authorization"):
         yield (
             f"{name_object(kafka)} has no authorization, so it allows every user everything. A cluster that Sluice"
-            " runs always checks ACLs: add ACLs to the Users, or convert the cluster too with --with-cluster"
+            " runs always checks ACLs: check that each User has the ACLs that its clients need"
+        )
+        yield from describe_rejected_users(users)
+
+
+def describe_rejected_users(users: Iterable[Body]) -> Iterator[str]:
+    """A line on the KafkaUsers that Strimzi rejects if their cluster has no authorizer. It includes all their names."""
+    names = [name_object(user) for user in users if get_part(user, "spec").get("authorization") is not None]
+    if names:
+        yield (
+            f"{', '.join(dict.fromkeys(names))}: Strimzi rejects a KafkaUser that has spec.authorization if the Kafka"
+            " object has no authorizer. So its Secret may be missing, and a User that reads its password from that"
+            " Secret would never be Ready. The User gets only the KafkaUser's ACLs, although the old cluster checks"
+            " none. If no client uses the KafkaUser, remove it from the input. Otherwise, check that its Secret exists"
+            " and that its ACLs are sufficient"
         )
 
 

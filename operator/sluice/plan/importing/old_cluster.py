@@ -9,6 +9,11 @@ from typing import Any, Final
 from sluice.api.containers import OWN_PREFIX
 
 _SHARED_RESOURCES: Final = ("Topic", "Group", "TransactionalId")
+FULL_ACCESS: Final = (
+    f"may do everything with topics, groups and transactional ids whose names don't start with {OWN_PREFIX}, but can't"
+    " change ACLs, passwords or the cluster's settings"
+)
+"""The effect of `build_full_access`, for the report."""
 
 
 @dataclass(frozen=True)
@@ -32,6 +37,12 @@ class OldCluster:
     def allows_everything(self, principal: str) -> bool:
         """Whether the brokers don't check this principal's ACLs."""
         return not self.has_authorizer or principal in self.super_users
+
+    def keeps_full_access(self, principal: str, *, has_acls: bool) -> bool:
+        """Whether a KafkaUser's User may do everything. Without an authorizer, Strimzi rejects those with ACLs."""
+        if self.has_authorizer:
+            return principal in self.super_users
+        return not has_acls
 
 
 def name_principal(user: str, authentication: object) -> str:

@@ -16,7 +16,10 @@ from sluice.api.replay_progress import ReplayOutage
 from sluice.api.replay_validation import InvalidRecord
 from sluice.manifests.workers import OUTAGE_EXIT_CODES
 from sluice.plan.replay.expression_report import total_problems
+from sluice.plan.replay.handled_dead_letters import collect_handled, list_unrecorded
+from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.position.expression_problems import count_unevaluated
+from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, NOTHING, NUMBERS, Counts, PartitionOwner
 from sluice.plan.replay.position.pause import WorkerPause
 from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, DamagedRange, RestoreNote
@@ -49,6 +52,7 @@ class CommittedPosition:
     leader_epoch: int = -1
     bookmarks: tuple[int, ...] = ()
     note: RestoreNote = NO_NOTE
+    handled: HandledOffsets | None = None
 
     @property
     def damage(self) -> DamagedRange | None:
@@ -168,9 +172,12 @@ def measure_progress(
 ) -> tuple[ReplayProgress, ProgressSample]:
     """The replay's progress, with the rate since ``before``; and the sample to compare with next."""
     offsets = [positions[partition.place].offset for partition in plan.partitions]
+    gaps = read_gaps(plan)
     done = 0
     for partition, offset in zip(plan.partitions, offsets, strict=True):
         done += min(max(offset - partition.start, 0), partition.end - partition.start)
+        if partition.partition in gaps:
+            done -= gaps[partition.partition].within(partition.start, offset).count
     totals: dict[str, Any] = {}
     for name in NUMBERS:
         totals[name] = sum(getattr(position.counts, name) for position in positions.values())
@@ -188,6 +195,7 @@ def measure_progress(
         **totals,
         unevaluated=count_unevaluated(problems),
         expression_problems=problems or None,
+        unrecorded_partitions=list_unrecorded(plan, totals["filtered"], collect_handled(plan, positions)) or None,
         invalid_records=_invalid_records(plan, positions),
         records_per_second=round(max(0.0, records_per_second)),
         seconds_left=_estimate_seconds_left(left, offsets_per_second),

@@ -11,14 +11,16 @@ from datetime import datetime
 from enum import Enum, auto
 from typing import Any, Final, Literal
 
-from sluice.api.base import DRY_RUN_OF, PAUSED_ANNOTATION
+from sluice.api.base import ANNOTATE_COMMAND, DRY_RUN_OF, PAUSED_ANNOTATION
 from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, ReplayProgress, Wanted
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.approval import describe_broken_glass
+from sluice.plan.replay.description.selection import list_filters
 from sluice.plan.replay.expression_report import count_unmatched, describe_problems, selects_unevaluated
+from sluice.plan.replay.handled_dead_letters import describe_unrecorded
 from sluice.plan.replay.planning.duplicate_warnings import describe_repeats
 from sluice.plan.replay.planning.range_warnings import (
     NOTHING,
@@ -27,18 +29,20 @@ from sluice.plan.replay.planning.range_warnings import (
     describe_short_retention,
     explain_empty_plan,
 )
-from sluice.plan.replay.planning.redrive import describe_sources, describe_targets, describe_written_targets
+from sluice.plan.replay.planning.redrive import (
+    describe_sources,
+    describe_targets,
+    describe_written_targets,
+    is_redrive_from_waiting,
+)
 from sluice.plan.replay.planning.redrive_start_offsets import name_takers
 from sluice.plan.replay.suspend_resume_cancel import describe_revocation, wanted_state
-from sluice.plan.text import format_count
+from sluice.plan.text import format_count, join_sentences
 from sluice.plan.times import format_rfc3339, format_time, to_utc
 
 IDLE_SECONDS: Final = 60.0
 """Poll interval for a replay that waits for users. A change of the ReplayJob wakes it at once."""
-_NOT_AGAIN: Final = (
-    "Applying the same spec again won't restart the replay. To copy the whole range again, delete this ReplayJob and "
-    "apply it with another spec.runId"
-)
+_NOT_AGAIN: Final = "Applying the same spec again won't restart the replay"
 _NOT_STARTED: Final = "copying hasn't started"
 _NOT_RETRIED: Final = "A refused ReplayJob isn't retried unless you delete it and apply it again"
 
@@ -177,7 +181,8 @@ def find_not_started_message(job: ReplayJob) -> str | None:
 def report_suspended(job: ReplayJob, how_far: str) -> ReplayReport:
     """Report that a replay is suspended, and how to resume it; ``how_far`` is a clause on its progress."""
     reason = Reason.SUSPENDED
-    waits = f"run kubectl sluice replay resume {job.name} -n {job.namespace} (or set the annotation sluice.dev/resume)"
+    by_annotation = f"set the annotation sluice.dev/resume with {ANNOTATE_COMMAND}"
+    waits = f"run kubectl sluice replay resume {job.name} -n {job.namespace} (or {by_annotation})"
     if job.paused:
         unpause = f"remove the annotation {PAUSED_ANNOTATION}"
         suspended = wanted_state(job.status.control) is Wanted.SUSPEND
@@ -212,11 +217,11 @@ def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress)
     return replace(report, planned=describe_plan(job, plan))
 
 
-def report_completed_before(plan: ReplayPlan, at: str, records: int) -> ReplayReport:
+def report_completed_before(job: ReplayJob, plan: ReplayPlan, at: str, records: int) -> ReplayReport:
     """Report that an earlier object of this name and spec has completed the replay."""
     message = (
         f"a replay with this name and spec already completed at {at} ({format_count(records, 'record')}), so nothing "
-        "was copied again. To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"
+        f"was copied again. {_advise_new_run(job, records)}"
     )
     return report_end(ReplayPhase.ALREADY_COMPLETED, Reason.ALREADY_COMPLETED, message, plan=plan)
 
@@ -235,12 +240,14 @@ def explain_no_retry(job: ReplayJob, report: ReplayReport) -> ReplayReport:
 
 def report_failed(reason: Reason, message: str, measured: ReplayProgress | None) -> ReplayReport:
     """Report that a replay has failed, with its last known progress."""
+    if unrecorded := describe_unrecorded(measured):
+        message = join_sentences([message, unrecorded])
     return report_end(ReplayPhase.FAILED, reason, message, "Warning", progress=measured)
 
 
 def report_cancelled(job: ReplayJob, at: str, plan: ReplayPlan | None, measured: ReplayProgress | None) -> ReplayReport:
     """Report that somebody cancelled the replay. What was committed stays in the target."""
-    message = f"the replay was cancelled at {at}; {_describe_stop(plan, measured)}"
+    message = f"the replay was cancelled at {at}; {_describe_stop(job, plan, measured)}"
     # If progress can't be measured any more, the last known one stays.
     fields = {"plan": plan or job.status.plan, "progress": measured or job.status.progress}
     return replace(report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message), fields=fields, measured=measured)
@@ -251,37 +258,38 @@ def report_revoked(
 ) -> ReplayReport:
     """Report that the workers' access was revoked; ``shared_login`` is the warning if they had shared credentials."""
     message = f"the replay's credentials were revoked at {at} {describe_revocation(job.annotations)}"
-    message += f"; {_describe_stop(plan, measured)}"
+    message += f"; {_describe_stop(job, plan, measured)}"
     if shared_login is not None:
         message += f". The revocation stopped the workers, but their credentials still work: {shared_login}"
     return replace(report_cancelled(job, at, plan, measured), reason=Reason.REVOKED, message=message, event="Warning")
 
 
-def report_cancelled_before(plan: ReplayPlan | None, at: str, records: int) -> ReplayReport:
+def report_cancelled_before(job: ReplayJob, plan: ReplayPlan | None, at: str, records: int) -> ReplayReport:
     """Report that an earlier object of this name and spec was cancelled."""
     message = (
         f"a replay with this name and spec was cancelled at {at}, after copying {format_count(records, 'record')}. "
-        f"{_NOT_AGAIN}"
+        f"{_NOT_AGAIN}. {_advise_new_run(job, records)}"
     )
     return report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message, plan=plan)
 
 
-def report_successor(plan: ReplayPlan, at: str, missing: str) -> ReplayReport:
+def report_successor(job: ReplayJob, plan: ReplayPlan, at: str, records: int, missing: str) -> ReplayReport:
     """Report that another spec took over from an earlier object; ``missing`` is a clause on what neither copied."""
     message = (
         f"a replay with this name and spec had started, but this ReplayJob continued it with a different spec at {at}: "
-        f"{missing}. {_NOT_AGAIN}"
+        f"{missing}. {_NOT_AGAIN}. {_advise_new_run(job, records)}"
     )
     return report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message, plan=plan)
 
 
 def describe_plan(job: ReplayJob, plan: ReplayPlan) -> str:
     """The plan of a Copy or a Redrive in one sentence."""
-    return (
-        f"the plan is to copy {format_count(plan.offsets, 'offset')} in "
-        f"{format_count(len(plan.partitions), 'partition')} of {describe_sources(job.spec)} to "
-        f"{describe_targets(job.spec)} (plan {plan.hash})"
+    partitions = format_count(len(plan.partitions), "partition")
+    offsets = f"{format_count(plan.offsets, 'offset')} in {partitions} of {describe_sources(job.spec)}"
+    action = (
+        f"read {offsets}, and copy the records that pass the filters" if list_filters(job.spec) else f"copy {offsets}"
     )
+    return f"the plan is to {action} to {describe_targets(job.spec)} (plan {plan.hash})"
 
 
 def _describe_break_glass(job: ReplayJob) -> str:
@@ -289,8 +297,24 @@ def _describe_break_glass(job: ReplayJob) -> str:
     return f"; the replay started {describe_broken_glass(approval)}" if approval and approval.broken_glass else ""
 
 
-def _describe_stop(plan: ReplayPlan | None, measured: ReplayProgress | None) -> str:
-    return f"{_how_far(plan, measured) if plan else _NOT_STARTED}. {_NOT_AGAIN}"
+def _describe_stop(job: ReplayJob, plan: ReplayPlan | None, measured: ReplayProgress | None) -> str:
+    clauses = [_how_far(plan, measured) if plan else _NOT_STARTED, describe_unrecorded(measured)]
+    advice = _advise_new_run(job, measured.records if measured else 0)
+    return f"{'; '.join(filter(None, clauses))}. {_NOT_AGAIN}. {advice}"
+
+
+def _advise_new_run(job: ReplayJob, records: int) -> str:
+    """The way to more records after a replay has ended for good; ``records`` is the number that it has written."""
+    if is_redrive_from_waiting(job.spec):
+        advice = "To continue with the dead letters that are still waiting, create the same Redrive with another name"
+        if (group := job.spec.source.dead_letters_of) is None:
+            return advice
+        command = f"kubectl sluice group redrive {group} -n {job.namespace}"
+        return f"{advice}. To send all of the group's waiting dead letters, run {command}"
+    advice = "To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"
+    if records and job.spec.skip_present is None:
+        return f"{advice}. The target then receives the records that were already copied a second time"
+    return advice
 
 
 def _how_far(plan: ReplayPlan, measured: ReplayProgress | None) -> str:
@@ -325,7 +349,7 @@ def describe_outcome(
     clauses = [*shortfalls, describe_curtailed_range(plan)]
     if measured.records:
         clauses = [describe_short_retention(plan), *clauses, repeats]  # losses before repeats, as in the plan
-    warnings = list(filter(None, clauses))
+    warnings = list(filter(None, [*clauses, describe_unrecorded(measured)]))
     notes = [why_none, *excluded, describe_empty_topics(plan), name_takers(plan), _describe_sampled_end(plan)]
     verdict = "succeeded" if measured.records else "completed"
     if warnings:
@@ -381,14 +405,11 @@ def _was_not(count: int) -> str:
 
 
 def _describe_sampled_end(plan: ReplayPlan) -> str | None:
-    """A clause if the end of a range by time rests on a sample. That is the usual case, and no shortfall."""
+    """A clause if the end of a range by time rests on a sample, which is the usual case. The plan has the details."""
     if (first := next((part for part in plan.partitions if part.unread_from is not None), None)) is None:
         return None
     where = f"offset {first.unread_from} of partition {first.partition}{f' of {first.topic}' if first.topic else ''}"
-    return (
-        f"Sluice also sampled the records after the range, starting at {where}, and found no late arrivals"
-        " (to check all of them, set spec.source.range.readToEnd)"
-    )
+    return f"a sample from {where} onward had no late records"
 
 
 def _explain_no_records(plan: ReplayPlan) -> str:

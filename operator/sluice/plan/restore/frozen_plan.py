@@ -18,6 +18,7 @@ from sluice.plan.archive.open_transaction_delays import warn_of_held_back
 from sluice.plan.archive.writer_full_copy_decisions import is_restorable
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX
+from sluice.plan.replay.planning.waiting_groups import omit_waiting_groups
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.plan.restore.dropped_metadata import warn_of_dropped_metadata
 from sluice.plan.restore.inherited_defaults import keep_possible_table, warn_of_unknown_defaults
@@ -199,7 +200,7 @@ class RestorePlan:
 
     def describe(self) -> str:
         """The plan in words."""
-        topics, groups = sum(not topic.is_journal for topic in self.topics), len(self.groups)
+        topics, groups = sum(not topic.is_journal for topic in self.topics), len(omit_waiting_groups(self.groups))
         return f"{format_count(topics, 'topic')} and {format_count(groups, 'group')} as of {format_ms(self.point_ms)}"
 
 
@@ -390,7 +391,7 @@ def _choose_groups(
                 incomplete.add(group)
             else:
                 groups.setdefault(group, {}).setdefault(place.topic, {})[place.partition] = offset
-    return groups, sorted(incomplete)
+    return groups, omit_waiting_groups(sorted(incomplete))
 
 
 def _name_metadata(point: RestorePoint, topics: Sequence[RestoredTopic]) -> dict[str, dict[str, dict[int, str]]]:

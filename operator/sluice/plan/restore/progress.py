@@ -109,6 +109,7 @@ def move_replay_plan(plan: ReplayPlan, new_ids: Mapping[str, str], ends: Mapping
         if (source := sources[span.get("topic", "")]) in new_ids:
             end = ends.get(PartitionId(source, span["partition"]), 0)
             span.update(start=0, end=end if span["start"] < span["end"] else 0)
+            moved.pop("gaps", None)
     for part in (moved, *moved.get("topics", ()), *moved.get("destinations", ())):
         part.update({name: new_ids[part[name]] for name in _TOPIC_IDS if part.get(name) in new_ids})
     return ReplayPlan.model_validate(moved)

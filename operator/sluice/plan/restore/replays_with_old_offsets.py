@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Final
 
 from sluice.api.objects import ReplayJob
+from sluice.api.replay import Mode
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_range import End, Range, Start
 from sluice.plan.replay.planning.plan_input import milliseconds
@@ -16,6 +17,7 @@ from sluice.plan.times import format_time
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _ANOTHER_RUN: Final = "delete this ReplayJob and apply it with another spec.runId"
+_ANOTHER_DISMISSAL: Final = "Look up the dead letters again, and give them up in a ReplayJob with a different name"
 
 
 def list_restored(topic_ids: Mapping[str, str], restored: RestoredTopics) -> list[str]:
@@ -34,10 +36,25 @@ def explain_previous_offsets(job: ReplayJob, topic_ids: Mapping[str, str], resto
     names = sorted(name for name, topic_id in topic_ids.items() if restored.previous_ids(topic_id))
     if not names or not restored.is_after(job.created):
         return None
+    advice = "Delete this ReplayJob, and apply it again with times or with the new offsets"
+    if job.spec.mode is Mode.DISMISS:
+        advice = _ANOTHER_DISMISSAL
     return (
         f"{name_items('topic', names, 'were')} restored from an archive after this ReplayJob was created, so the"
-        " offsets in its spec now refer to different records. Delete this ReplayJob, and apply it again with times or"
-        " with the new offsets"
+        f" offsets in its spec now refer to different records. {advice}"
+    )
+
+
+def explain_previous_positions(topic: str, first_requested: datetime | None, restored: RestoredTopics) -> str | None:
+    """The reason to refuse a new object that repeats a dismissal by positions from before its topic's restore.
+
+    A GitOps tool applies such a manifest again in the new cluster, and after somebody has deleted the refused object.
+    """
+    if first_requested is None or not restored.is_after(first_requested):
+        return None
+    return (
+        f"topic {topic} was restored from an archive after a ReplayJob with this name and spec was first created, so"
+        f" its positions now refer to different records. {_ANOTHER_DISMISSAL}"
     )
 
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from sluice.plan.archive.commits import PartitionId, RestorePoint
+from sluice.plan.replay.planning.waiting_groups import omit_waiting_groups
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
 from sluice.plan.standby.record import SavedOffset, StandbyRecord, VanishedGroup
 from sluice.plan.text import name_items
@@ -19,8 +20,8 @@ VanishedGroups = Mapping[str, VanishedGroup]
 
 
 def list_application_groups(point: RestorePoint) -> set[str]:
-    """The groups of a restore point, without those of Sluice's workers."""
-    return {group for group in point.groups if not group.startswith(WORKERS_GROUPS)}
+    """The groups of a restore point, without Sluice's own."""
+    return {group for group in omit_waiting_groups(point.groups) if not group.startswith(WORKERS_GROUPS)}
 
 
 def save_last_offsets(last: RestorePoint, retention_ms: int) -> VanishedGroups:

@@ -353,29 +353,28 @@ def _partition_increase(name: str, spec: TopicSpec, observed: ObservedTopic) -> 
     if spec.partitions < number:
         return Problem(
             Reason.PARTITION_DECREASE,
-            f"topic {name} has {format_count(number, 'partition')}, and Kafka can't remove partitions: set "
-            f"spec.partitions to {number}, or omit the field. If you need fewer partitions, create another topic and "
-            "copy the records with a ReplayJob",
+            f"set spec.partitions to {number}, or omit the field: topic {name} has "
+            f"{format_count(number, 'partition')}, and Kafka can't remove partitions. If you need fewer partitions, "
+            "create another topic and copy the records with a ReplayJob",
         ), None
     if _may_grow(spec) or observed.written is False:
         return None, spec.partitions
     if observed.written is None:
         return Problem(
             Reason.PARTITION_INCREASE_REFUSED,
-            f"topic {name} keeps its {format_count(number, 'partition')} for now. Some partitions have no reachable "
-            "leader, so Sluice can't check whether the topic contains records. If it does, adding partitions could "
-            "break their order. Sluice retries automatically. To add partitions anyway, set spec.allowPartitions: "
-            f"{spec.partitions}",
+            f"topic {name} keeps its {format_count(number, 'partition')} for now: wait, because Sluice retries "
+            f"automatically, or accept the risk with spec.allowPartitions: {spec.partitions}. Some partitions have no "
+            "reachable leader, so Sluice can't check whether the topic contains records. If it does, adding "
+            "partitions could break their order",
             waiting=True,
         ), None
     readers = f" ({name_items('ConsumerGroup', observed.readers, 'read')} this topic)" if observed.readers else ""
     return Problem(
         Reason.PARTITION_INCREASE_REFUSED,
-        f"topic {name} keeps its {format_count(number, 'partition')}, because it contains records. With "
-        f"{spec.partitions} partitions, new records of a key could go to a different partition than its earlier "
-        "records, which breaks their order. Running consumers without auto.offset.reset=earliest would skip the first "
-        f"records of a new partition{readers}. To accept that, set spec.allowPartitions: {spec.partitions}. Otherwise "
-        f"set spec.partitions back to {number}",
+        f"topic {name} keeps its {format_count(number, 'partition')}, because it contains records: set "
+        f"spec.partitions back to {number}, or accept the risks with spec.allowPartitions: {spec.partitions}. More "
+        "partitions can break the order of a key's records. Running consumers without auto.offset.reset=earliest "
+        f"would skip the first records of a new partition{readers}",
     ), None
 
 
@@ -392,12 +391,11 @@ def _cuts_problem(name: str, refused: Sequence[RetentionCut], observed: Observed
             "automatically",
             waiting=True,
         )
-    cause = (
-        f"the shorter retention of topic {name} needs confirmation, because deleted records can't be restored: "
-        f"{changes}"
-    )
+    cause = f"the shorter retention of topic {name} needs confirmation: {changes}"
     remedy = describe_retention_choice(refused, of_class=observed.classed)
-    return Problem(Reason.SHORTER_RETENTION_REFUSED, f"{cause}. {remedy}", cause=cause)
+    return Problem(
+        Reason.SHORTER_RETENTION_REFUSED, f"{cause}. {remedy}. Deleted records can't be restored", cause=cause
+    )
 
 
 def _format_present(value: ConfigValue | None) -> str:

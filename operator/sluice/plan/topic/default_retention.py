@@ -148,9 +148,9 @@ def _problem(spec: MessagingClusterSpec, refused: Losses, kept: Mapping[str, Ret
         )
     return Problem(
         Reason.SHORTER_RETENTION_REFUSED,
-        "the cluster's shorter default retention needs confirmation, because deleted records can't be restored: "
-        f"{changes}. Topics that use the default and contain records: {topics}. "
-        f"{describe_retention_choice(shown_cuts)}",
+        f"the cluster's shorter default retention needs confirmation: {changes}. "
+        f"{describe_retention_choice(shown_cuts)}. Deleted records can't be restored. Topics that use the default and "
+        f"contain records: {topics}",
     )
 
 

@@ -19,6 +19,7 @@ from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.replay.ledger_key import RUN_PREFIX
+from sluice.plan.replay.planning.waiting_groups import WAITING_GROUPS
 from sluice.plan.text import format_bytes, format_count, name_items
 from sluice.plan.topic.shorter_retention_confirmation import RetentionCuts
 
@@ -69,7 +70,9 @@ def estimate_shortening(
         bytes=sum(lost_bytes) if len(lost_bytes) == len(lost_records) else None,
         # A replay's own group stays when the replay has ended. One that goes on is among ``replays``.
         groups=[
-            name for name in find_affected_readers(groups, contents.ends, new_starts) if not name.startswith(RUN_PREFIX)
+            name
+            for name in find_affected_readers(groups, contents.ends, new_starts)
+            if not name.startswith((RUN_PREFIX, WAITING_GROUPS))
         ],
         replays=find_affected_readers(replays, contents.ends, new_starts),
     )

@@ -10,9 +10,10 @@ from sluice.manifests.tokens import token_file
 from sluice.plan.tenant.prefixes import explain_refused_external
 from sluice.plan.text import join_some
 from sluice.plan.user.acl_and_quota_changes import principal, user_name
+from sluice.plan.user.external_rotation import logins_in_status
 from sluice.plan.user.open_listeners import list_naming_listeners
 from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name, explain_unusable_none
-from sluice.plan.user.rotation import find_ignored
+from sluice.plan.user.rotation import find_ignored, revocation_due
 
 
 def original_name(user: User) -> str:
@@ -20,13 +21,20 @@ def original_name(user: User) -> str:
     return user.status.original_name or user.name
 
 
-def explain_unfit_successor(old: User, new: User, cluster: Cluster) -> str | None:
-    """The reason that a User of the same namespace can't take over the old User's credentials; None if it can."""
+def explain_other_credentials(old: User, new: User) -> str | None:
+    """The reason that the old User's credentials don't fit the new User's spec; None if they do."""
     if new.spec.authentication is not old.spec.authentication:
         return "its spec.authentication differs"
     # Admission has checked that the new User's author may read the password only if the User refers to it too.
     if old.spec.password_secret_ref not in (None, new.spec.password_secret_ref):
         return "its spec.passwordSecretRef differs"
+    return None
+
+
+def explain_unfit_successor(old: User, new: User, cluster: Cluster) -> str | None:
+    """The reason that a User of the same namespace can't take over the old User's credentials; None if it can."""
+    if (why := explain_other_credentials(old, new)) is not None:
+        return why
     refusals = [
         explain_refused_name(new.spec, user_name(new)),
         explain_unusable_none(new.spec, new.namespace, cluster),
@@ -47,6 +55,23 @@ def list_open_requests(user: User, cluster: Cluster) -> dict[str, str]:
         if value and value != last_value and annotation not in ignored:
             requests[annotation] = value
     return requests
+
+
+def has_open_revocation(user: User) -> bool:
+    """Whether somebody has asked to revoke credentials that may still work."""
+    request = revocation_due(user)
+    if request is None:
+        return False
+    begun = user.status.next_login
+    return begun is None or begun.revoke != request or not begun.others_ended
+
+
+def describe_remaining_logins(user: User) -> str:
+    """A sentence on the access that a deleted User leaves in Kafka; empty if the User was never applied."""
+    if user.status.user_name is None:
+        return ""
+    logins = sorted(logins_in_status(user)) or [user.status.user_name]
+    return f"clients that log in as {' or '.join(logins)} keep their access"
 
 
 def describe_takeover(old: User) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
+from sluice.api.base import ANNOTATE_COMMAND
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
 from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
@@ -158,7 +159,7 @@ def describe_taken_topic(window: DeletedTopic, namespace: str) -> str:
         return f"{state} from another namespace. Only that namespace can restore it: {wait}"
     return (
         f"{state}. To restore the topic, run {restore_command(window)}, or set the annotation {RESTORE_ANNOTATION}: "
-        f"{window.name}. If you want an empty topic instead, {wait}"
+        f"{window.name} with {ANNOTATE_COMMAND}. If you want an empty topic instead, {wait}"
     )
 
 

@@ -40,10 +40,26 @@ def describe_open_window(window: DeletedTopic, until: datetime, unstopped: str) 
         if spec.at_most
         else "All records are kept"
     )
+    if reset := describe_reset_settings(window):
+        records = (
+            f"Some {reset}. Sluice has turned off retention and compaction again. Stop the tool that changes these "
+            "settings, such as Strimzi's Topic Operator, because each change also restarts the deletion window"
+        )
     return (
         f"topic {spec.topic_name} is kept until {format_time(until)}{why}, and Sluice then deletes it. {producers}. "
         f"{records}. The offsets of {format_count(window.status.groups or 0, 'group')} are saved. To undo the "
         f"deletion: {restore_command(window)}"
+    )
+
+
+def describe_reset_settings(window: DeletedTopic) -> str | None:
+    """The warning for a topic whose settings somebody has changed during its window; None if nobody has."""
+    found_at = window.status.settings_reset_at
+    if found_at is None:
+        return None
+    return (
+        f"records may be lost, because someone changed the settings of topic {window.spec.topic_name} during its "
+        f"deletion window, which let Kafka delete or compact records (first found at {format_time(found_at)})"
     )
 
 
@@ -96,6 +112,8 @@ def describe_restored_topic(window: DeletedTopic, restored: Restoration) -> str:
         " records, its settings and the offsets of "
         f"{format_count((window.status.groups or 0) - len(restored.missed), 'group')}"
     ]
+    if reset := describe_reset_settings(window):
+        sentences.append(f"However, some {reset}")
     if restored.retention_ms is not None:
         sentences.append(
             f"No record expires before {format_time(restored.until)}, so that consumers can catch up. Then the"

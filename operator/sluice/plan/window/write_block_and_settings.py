@@ -19,6 +19,7 @@ from sluice.plan.hold.deny_acls import has_acls_on_resources, topic_deny_acls
 from sluice.plan.kafka_types import AclBinding, ConfigValue
 from sluice.plan.replay.ledger_key import run_of_user
 from sluice.plan.topic.config_changes import has_config_value
+from sluice.plan.topic.record_lifetime import MIN_LAG, policies_in
 from sluice.plan.user.acl_lockout import SETTING
 
 _LARGEST: Final = 2**63 - 1
@@ -103,6 +104,17 @@ def is_undone(window: DeletedTopic, config: Config, rules: WindowAcls, now: date
         status.denies_writes and deny_write_acl(name) not in rules.acls and not explain_unstopped_producers(name, rules)
     )
     return is_allowed or any(setting.name in keep_all_settings(window, config, config) for setting in status.settings)
+
+
+def may_lose_records(window: DeletedTopic, config: Config) -> bool:
+    """Whether Kafka may remove records by ``config``, although the window has been in place and keeps all records."""
+    if window.status.until is None or window.spec.at_most is not None or CLEANUP_POLICY not in config:
+        return False
+    policies = policies_in(config[CLEANUP_POLICY].value)
+    limits = [*NO_DELETION] if "delete" in policies else []
+    if "compact" in policies:
+        limits.append(MIN_LAG)
+    return any(key in config and not is_lifted(key, config) for key in limits)
 
 
 def is_lifted(key: str, config: Config) -> bool:

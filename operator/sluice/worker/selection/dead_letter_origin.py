@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from sluice.api.choices import DeadLetterFormat
-from sluice.api.dead_letters import SOURCE_HEADER
+from sluice.api.dead_letters import CLOUD_STREAM_HEADERS, SOURCE_HEADER
 
 if TYPE_CHECKING:
     from sluice.kafka.records.headers import Header  # with numpy, which the operator does without
@@ -20,6 +20,7 @@ _MOST_DIGITS: Final = 18
 _INT_BYTES: Final = 4
 _LONG_BYTES: Final = 8
 _LARGEST_PARTITION: Final = 2**31 - 1
+_SPRING_TOPICS: Final = (b"kafka_dlt-original-topic", b"kafka_original-topic")
 
 
 class RecordOrigin(NamedTuple):
@@ -48,6 +49,8 @@ def read_original_time(format_: DeadLetterFormat, data: bytes, headers: Sequence
     if format_ is not DeadLetterFormat.SPRING:
         return None
     value = _first(data, headers, [b"kafka_dlt-original-timestamp", b"kafka_original-timestamp"])
+    if value is None and _first(data, headers, _SPRING_TOPICS) is None:
+        value = _first(data, headers, [b"x-original-timestamp"])
     time = int.from_bytes(value, "big", signed=True) if value and len(value) == _LONG_BYTES else None
     return time if time is not None and -1 <= time < 10**_MOST_DIGITS else None
 
@@ -82,10 +85,17 @@ def _of_streams(find: _Find) -> RecordOrigin | None:
 
 
 def _of_spring(find: _Find) -> RecordOrigin | None:
-    """Without ``dlt-`` they are of non-blocking retries (``@RetryableTopic``)."""
+    """Without ``dlt-`` they are of non-blocking retries (``@RetryableTopic``), and with ``x-`` of Spring Cloud Stream.
+
+    The latter count only without the others, because an application may use such a name for a header of its own.
+    """
+    topic = find(*_SPRING_TOPICS)
     partition = find(b"kafka_dlt-original-partition", b"kafka_original-partition")
+    if topic is None:
+        topic = find(b"x-original-topic")
+        partition = find(b"x-original-partition")
     number = int.from_bytes(partition, "big", signed=True) if partition and len(partition) == _INT_BYTES else None
-    return _place(_text(find(b"kafka_dlt-original-topic", b"kafka_original-topic")), number)
+    return _place(_text(topic), number)
 
 
 def _of_small_rye(find: _Find) -> RecordOrigin | None:
@@ -136,6 +146,7 @@ _PREFIXES: Final[dict[DeadLetterFormat, tuple[str, ...]]] = {
         "kafka_exception-",
         "kafka_key-exception-",
         "retry_topic-",
+        *CLOUD_STREAM_HEADERS,
     ),
     DeadLetterFormat.SLUICE: ("sluice-dead-letter-",),
     DeadLetterFormat.SHARE_GROUP: ("__dlq.errors.",),

@@ -18,6 +18,7 @@ from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import BatchColumns, ExpansionFactor, RecordColumns, TooMuchError, scan_columns
 from sluice.kafka.records.compression import choose_codec
 from sluice.kafka.records.packing import pack_batches
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
 from sluice.plan.replay.position.expression_problems import ProblemCount, sum_problems
 from sluice.worker.pace.original_timing import Grain, no_grain
 from sluice.worker.pace.records_and_bytes_limiter import MaximumRate
@@ -71,6 +72,8 @@ class BatchOpener:
     maximum_rate: MaximumRate | None = None
     select: Callable[[Ints], Mask] | None = None
     lists_offsets: bool = False
+    gaps: OffsetRanges = NO_OFFSETS
+    lists_passed_over: bool = False
 
     def output_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
         """Batches to write from ``batches``, after which the position is ``following``.
@@ -167,6 +170,8 @@ class BatchOpener:
         if self.routing is not None and routed is not None:
             totals = _count_routed(routed, left_out_before, following)
             totals.problems = _sum_between(expression_problems, position, following)
+            if self.lists_passed_over:
+                totals.passed_over = self._list_passed_over(fetched.offsets, sifted, position, following)
             self._add_invalid(totals, fetched, [*invalid, *routed.wrong], batches.codec)
             routed_batches = self._pack_routed(routed, new_headers, batches.codec, self.routing)
             yield from _ending_together(routed_batches, position, totals)
@@ -182,6 +187,27 @@ class BatchOpener:
             invalid = invalid[len(invalid_in_output) :]
             self._add_invalid(output, fetched, invalid_in_output, batches.codec)
             yield output
+
+    def _list_passed_over(self, offsets: Ints, sifted: SiftedRecords, position: int, following: int) -> OffsetRanges:
+        """The offsets between the two positions whose records weren't selected by the rules and times.
+
+        A range continues up to the next record, so that transaction markers and gaps don't split it.
+        """
+        between = (offsets >= position) & (offsets < following) & ~self.find_in_gaps(offsets)
+        is_passed_over = ~(sifted.wanted | sifted.superseded | sifted.present)[between]
+        changes = np.flatnonzero(np.diff(is_passed_over, prepend=False, append=False))
+        bounds = np.append(offsets[between], following)[changes].tolist()
+        return OffsetRanges.of(zip(bounds[::2], bounds[1::2], strict=True))
+
+    def find_in_gaps(self, offsets: Ints) -> Mask:
+        """A mask of those of the ascending ``offsets`` that are in a gap."""
+        if not self.gaps or not len(offsets):
+            return np.zeros(len(offsets), np.bool_)
+        nearby = self.gaps.within(int(offsets[0]), int(offsets[-1]) + 1)
+        bounds = np.fromiter(chain.from_iterable(nearby), np.int64)
+        # Starts and ends alternate, so an offset in a gap has an odd number of bounds at or before it.
+        in_gaps: Mask = np.searchsorted(bounds, offsets, side="right") % 2 == 1
+        return in_gaps
 
     def _count_packed(
         self, packed: Iterable[tuple[memoryview, int]], positions: list[int], passed: Sequence[Ints]
@@ -276,6 +302,8 @@ class BatchOpener:
             in_range &= columns.timestamps < self.to_ms
         if self.select is not None:
             in_range &= self.select(columns.offsets)
+        if self.gaps:
+            in_range &= ~self.find_in_gaps(columns.offsets)
         return in_range
 
     def _pack(

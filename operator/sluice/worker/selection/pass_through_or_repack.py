@@ -13,6 +13,7 @@ from sluice.kafka.records.committed import walk_batches
 from sluice.kafka.records.compression import choose_codec
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.kafka.records.zero_copy import Pipe
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
 from sluice.worker.pace.original_timing import Grain, no_grain
 from sluice.worker.pace.records_and_bytes_limiter import MaximumRate
 from sluice.worker.selection.record_rules import NO_RULES, RecordRules
@@ -114,6 +115,10 @@ class PartitionSelection:
     """Selects records by their offsets. The others count as if the partition didn't have them."""
     lists_offsets: bool = False
     """Whether to set `OutputBatch.offsets`. Routed batches never have them."""
+    gaps: OffsetRanges = NO_OFFSETS
+    """Offsets whose records count as if the partition didn't have them."""
+    lists_passed_over: bool = False
+    """Whether to set `OutputBatch.passed_over`. Only routed batches have it."""
 
     def output_batches(
         self,
@@ -196,7 +201,7 @@ class PartitionSelection:
 
     @property
     def _changes_none(self) -> bool:
-        return self.rules is NO_RULES and self.routing is None and self.select is None
+        return self.rules is NO_RULES and self.routing is None and self.select is None and not self.gaps
 
     def groups(
         self, data: memoryview, position: int, aborted: Sequence[AbortedTransaction], without: frozenset[int]
@@ -241,6 +246,8 @@ class PartitionSelection:
 
     def _out_of_time(self, batch: RecordBatch) -> bool:
         """Whether the header alone shows that no record is in time."""
+        if self.lists_passed_over:  # the offsets of records that are out of time are listed when the batch is opened
+            return False
         if self.from_ms is not None and batch.max_timestamp < self.from_ms:
             return True
         one_time = batch.records == 1 or batch.log_append_time
@@ -306,6 +313,8 @@ class PartitionSelection:
             maximum_rate=self.maximum_rate,
             select=self.select,
             lists_offsets=self.lists_offsets,
+            gaps=self.gaps,
+            lists_passed_over=self.lists_passed_over,
         )
 
     @property

@@ -265,7 +265,7 @@ class RedriveRouting:
             return "it has no source record, as after a failure in a punctuation of Kafka Streams"
         why = f"its headers don't identify its origin (format {self._format.value})"
         if found_format and found_format is not self._format:
-            why += f"; they match the format {found_format.value}: set redrive.format to it"
+            why += f"; they match the format {found_format.value}: set spec.redrive.format to it"
         return why
 
 
@@ -290,8 +290,9 @@ def _leave_out_repeated(originals: OriginalRestorer, columns: RecordColumns, cho
 
 def _explain_unroutable(where: str, offset: int, why: str) -> str:
     return (
-        f"{where}, offset {offset}: the record can't be sent back: {why}. Records committed before it "
-        "stay in the target. To continue there, delete this ReplayJob and apply it again with "
-        "redrive.onUnroutable: Skip, which leaves such records where they are; or create another one "
-        "with the right redrive.topics, whose range begins at status.progress.positions"
+        f"{where}, offset {offset}: the record can't be sent back: {why}. To continue and skip such records, "
+        "delete this ReplayJob, and create it again with spec.redrive.onUnroutable: Skip or with "
+        "kubectl sluice group redrive --skip-unroutable (replay create has the same flag). To send the record too, "
+        "correct spec.redrive.topics or spec.redrive.format instead. Records that were already sent remain in their "
+        "targets"
     )

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 from sluice.kafka.records.batch import HEADER_BYTES
 from sluice.kafka.records.zero_copy import Pipe
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
 from sluice.plan.replay.position.expression_problems import ProblemCount, sum_problems
 from sluice.plan.replay.position.offset_metadata import Counts, InvalidSample, limit_samples
 
@@ -37,6 +38,8 @@ class OutputBatch:
     it. It is 0 for the later ones of those batches, and without a maximum rate.
 
     ``offsets``: the source offset of each of its records, if the selection ``lists_offsets``.
+
+    ``passed_over``: in a Redrive, the offsets on the way to ``next_offset`` that its filters or times didn't select.
     """
 
     view: memoryview
@@ -60,6 +63,7 @@ class OutputBatch:
     piped: Pipe | None = None
     pace_seconds: float = 0.0
     offsets: Sequence[int] = ()
+    passed_over: OffsetRanges = NO_OFFSETS
 
     def load(self) -> None:
         """Move the batch's piped bytes, if any, into ``view``."""
@@ -107,3 +111,4 @@ class OutputBatch:
         if step.problems:
             self.problems = sum_problems(self.problems + step.problems)
         self.letters += step.letters
+        self.passed_over |= step.passed_over

@@ -1317,8 +1317,9 @@ spec:
         runbook_url: https://docs.example/runbooks/SluiceObjectNotReady.md
     - alert: SluiceCheckUnknown
       expr: "max by (kind, namespace, name, type) (\n  sluice_object_condition_failing{\n    kind=~\"Topic|ConsumerGroup|Archive\"\
-        , status=\"Unknown\", type!~\"SchemaReady|SnapshotsTaken|Verified|Locked\",\n    reason!~\"ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded\"\
-        \n  }\n)\n  and on (kind, namespace, name) sluice_object_ready == 1\n"
+        , status=\"Unknown\", type!~\"SnapshotsTaken|Verified|Locked\",\n    reason!~\"ReadOnly|Progressing|NoEvidence|UnknownPartitioner|PartitionsAdded\"\
+        \n  }\n  unless sluice_object_condition_failing{type=\"SchemaReady\", reason=\"RegistryUnreachable\"}\n)\n  and on\
+        \ (kind, namespace, name) sluice_object_ready == 1\n"
       for: 30m
       labels:
         severity: warning
@@ -1327,6 +1328,33 @@ spec:
         description: The alerts that depend on this check can't fire. The message of the object's {{ $labels.type }} condition
           explains the cause.
         runbook_url: https://docs.example/runbooks/SluiceCheckUnknown.md
+    - alert: SluiceClusterSettingNotApplied
+      expr: "max by (kind, namespace, name, type) (\n  sluice_object_condition_failing{\n    kind=\"MessagingCluster\", type=~\"\
+        LogLevelsApplied|OpenListenersSupported|BootstrapServicesReady\", status=\"False\",\n    reason!=\"ConfirmationRequired\"\
+        \n  }\n  unless sluice_object_condition_failing{type=\"BootstrapServicesReady\", reason=\"Conflict\"}\n)\n"
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.name }}: a part of the spec isn''t in effect ({{ $labels.type
+          }})'
+        description: For an hour, Sluice hasn't been able to apply the cluster's log levels, to open a listener without authentication,
+          or to provide a bootstrap Service. Clients that need this listener or Service can't use the cluster. See the cluster's
+          {{ $labels.type }} condition for the cause.
+        runbook_url: https://docs.example/runbooks/SluiceClusterSettingNotApplied.md
+    - alert: SluiceBootstrapNameTaken
+      expr: "max by (kind, namespace, name) (\n  sluice_object_condition_failing{\n    kind=\"MessagingCluster\", type=\"\
+        BootstrapServicesReady\", status=\"False\", reason=\"Conflict\"\n  }\n)\n"
+      for: 1m
+      labels:
+        severity: critical
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.name }}: another Service has the cluster''s bootstrap
+          name'
+        description: A name in spec.bootstrapServices belongs to another Service, for example because Strimzi was resumed
+          after a move. Clients that connect to this name may read from and write to the previous Kafka cluster. The message
+          of the cluster's BootstrapServicesReady condition shows which Service is affected.
+        runbook_url: https://docs.example/runbooks/SluiceBootstrapNameTaken.md
     - alert: SluiceSickLeader
       expr: max by (kind, namespace, name) (sluice_object_ready{kind="MessagingCluster", reason="SickLeader"} == 0)
       for: 1m
@@ -1412,6 +1440,17 @@ spec:
           }}. Restart these clients so that they load the current credentials from the Secret. The User's Ready condition
           lists the affected clients.
         runbook_url: https://docs.example/runbooks/SluiceLoginEnding.md
+    - alert: SluiceClientsNotRestarted
+      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_condition_failing{kind=\"User\", type=\"ClientsRestarted\"\
+        , status=\"False\", reason!~\"Rolling|WaitingForWindow\"}\n)\n"
+      for: 30m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'User {{ $labels.namespace }}/{{ $labels.name }}: Sluice can''t restart its clients ({{ $labels.reason }})'
+        description: A workload in the User's spec.restartOnRotation hasn't been restarted, so it may still use credentials
+          that were replaced. The User's ClientsRestarted condition identifies the workload and the cause.
+        runbook_url: https://docs.example/runbooks/SluiceClientsNotRestarted.md
     - alert: SluiceQuorumNotSpread
       expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{type="QuorumSpread", status="False"})
 
@@ -1468,6 +1507,19 @@ spec:
         description: The consumer group is {{ $value | humanizeDuration }} behind, and it has more unread records than it
           had 15 minutes ago.
         runbook_url: https://docs.example/runbooks/SluiceConsumerGroupBehind.md
+    - alert: SluiceConsumerGroupLagOverLimit
+      expr: "max by (kind, namespace, name) (\n  sluice_object_condition_failing{kind=\"ConsumerGroup\", type=\"LagWithinObjective\"\
+        , status=\"False\"}\n)\nunless on (kind, namespace, name) (\n  sluice_object_info{kind=\"ConsumerGroup\"}\n  and on\
+        \ (namespace, cluster, cluster_namespace, group) sluice_consumer_group_error_budget_left_ratio > 0\n)\n"
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} exceeds its lag objective
+        description: For five minutes, the group's lag has been above maxRecords or maxSeconds in its spec.lagObjective, and
+          the group has no error budget that allows this. The ConsumerGroup's LagWithinObjective condition identifies the
+          limit and the partition.
+        runbook_url: https://docs.example/runbooks/SluiceConsumerGroupLagOverLimit.md
     - alert: SluiceConsumerGroupBudgetBurnsFast
       expr: 'max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="1h"})
         > 14.4
@@ -1506,6 +1558,27 @@ spec:
           hour. The group is using its error budget {{ $value | humanize }} times as fast as allowed. At this rate, the budget
           for 30 days would last five days or less.
         runbook_url: https://docs.example/runbooks/SluiceConsumerGroupBudgetBurns.md
+    - alert: SluiceConsumerGroupBudgetSpent
+      expr: "max by (kind, namespace, name) (\n  sluice_object_condition_failing{kind=\"ConsumerGroup\", type=\"WithinErrorBudget\"\
+        , status=\"False\", reason!=\"BudgetBurning\"}\n)\nunless on (kind, namespace, name)\nmax_over_time(\n  sluice_object_condition_failing{kind=\"\
+        ConsumerGroup\", type=\"WithinErrorBudget\", status=\"False\", reason!=\"BudgetBurning\"}[1d] offset 1d\n)\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} has used up its error budget
+        description: In the last 30 days, the group's lag has exceeded its objective for longer than lagObjective.targetPercent
+          allows. This alert stops after a day.
+        runbook_url: https://docs.example/runbooks/SluiceConsumerGroupBudgetSpent.md
+    - alert: SluiceDeadLettersOverLimit
+      expr: "max by (kind, namespace, name) (\n  sluice_object_condition_failing{kind=\"ConsumerGroup\", type=\"DeadLettersWithinLimit\"\
+        , status=\"False\", reason!=\"DeadLettersDeleted\"}\n)\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: 'ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }}: the waiting dead letters exceed a limit'
+        description: The number, the age or the arrival rate of the group's waiting dead letters is above its limit in spec.deadLetters.
+          The ConsumerGroup's DeadLettersWithinLimit condition identifies the limit.
+        runbook_url: https://docs.example/runbooks/SluiceDeadLettersOverLimit.md
     - alert: SluiceDeadLettersGrowing
       expr: "max by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_dead_letters)\n  > max by\
         \ (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_dead_letters offset 15m)\n"
@@ -1544,15 +1617,32 @@ spec:
         runbook_url: https://docs.example/runbooks/SluiceConsumerGroupUnprotected.md
     - alert: SluiceConsumerGroupStuck
       expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"ConsumerGroup\", type=\"\
-        Stuck\", status=\"True\", reason=\"NoCommits\"}\n)\n"
+        Stuck\", status=\"True\", reason!=\"OpenTransaction\"}\n)\nor\nmax by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"\
+        ConsumerGroup\", type=\"Stuck\", status=\"True\", reason=\"OpenTransaction\"}\n)\n  and on (kind, namespace, name,\
+        \ type, reason) count_over_time(\n    max by (kind, namespace, name, type, reason) (sluice_object_condition_failing{type=\"\
+        Stuck\"})[50m:5m]\n  ) >= 9\n"
       for: 10m
       labels:
         severity: warning
       annotations:
-        summary: ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} is stuck in a partition
+        summary: ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} is stuck in a partition ({{ $labels.reason }})
         description: New records are arriving in a partition, but the group's members haven't committed an offset for that
-          partition in 15 minutes.
+          partition in 15 minutes. If the reason is OpenTransaction, the group has been waiting for a producer's open transaction
+          for about an hour.
         runbook_url: https://docs.example/runbooks/SluiceConsumerGroupStuck.md
+    - alert: SluiceBackpressureFailing
+      expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"ConsumerGroup\", type=\"\
+        Backpressure\", reason=\"CannotSlow\"}\n  or sluice_object_condition_failing{kind=\"User\", type=\"Slowed\", status=\"\
+        True\", reason!~\"Lagging|DiskFilling\"}\n)\n"
+      for: 30m
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: backpressure can''t set or remove a quota
+          ({{ $labels.reason }})'
+        description: For 30 minutes, Sluice hasn't been able to slow the producers of a consumer group, or to remove a quota
+          that a User no longer needs. See the {{ $labels.type }} condition for the cause.
+        runbook_url: https://docs.example/runbooks/SluiceBackpressureFailing.md
     - alert: SluiceUnconsumedAtRisk
       expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{kind="Topic", reason="UnconsumedAtRisk"})
 
@@ -1631,9 +1721,9 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: 'RetentionHold {{ $labels.namespace }}/{{ $labels.name }}: protected records were deleted'
-        description: Someone has deleted records or a topic in Kafka even though the hold protects them. The hold still protects
-          the remaining records.
+        summary: 'RetentionHold {{ $labels.namespace }}/{{ $labels.name }}: protected records may be lost'
+        description: Despite the hold, someone has deleted records or a topic in Kafka, or has changed a topic's cleanup.policy
+          so that Kafka could remove records. The hold still protects the remaining records.
         runbook_url: https://docs.example/runbooks/SluiceHoldBroken.md
     - alert: SluiceArchiveBehind
       expr: "abs(time() - max by (namespace, name) (sluice_archive_restore_point_timestamp_seconds))\n  > max by (namespace,\
@@ -1667,6 +1757,22 @@ spec:
           }} condition for details. If Kafka has lost records in an unclean election, a standby adds no new records to its
           copy of that partition until you fail over or accept the loss.
         runbook_url: https://docs.example/runbooks/SluiceArchiveIncomplete.md
+    - alert: SluiceArchiveCleanupLate
+      expr: "max by (kind, namespace, name, type) (\n  sluice_object_condition_failing{kind=\"Archive\", type=\"ReplacedCopiesDeleted\"\
+        , status=\"False\"}\n  or sluice_object_condition_failing{kind=\"Archive\", type=\"ErasuresComplete\", status=\"False\"\
+        , reason!~\"Progressing|ArchiveDamaged\"}\n)\nor\nmax by (kind, namespace, name, type) (\n  sluice_object_condition_failing{kind=\"\
+        Archive\", type=~\"ExpiredOnTime|KeysReplaced\", status=\"False\"}\n)\n  and on (namespace, name, type) count_over_time(\n\
+        \    max by (namespace, name, type) (\n      sluice_object_condition_failing{kind=\"Archive\", type=~\"ExpiredOnTime|KeysReplaced\"\
+        , status=\"False\"}\n    )[2d:1h]\n  ) >= 46\n"
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: Archive {{ $labels.namespace }}/{{ $labels.name }} still contains data that should be gone ({{ $labels.type
+          }})
+        description: The bucket contains records that are older than spec.keep allows, that were erased, or that a leaked
+          key can decrypt. See the Archive's {{ $labels.type }} condition for the cause.
+        runbook_url: https://docs.example/runbooks/SluiceArchiveCleanupLate.md
     - alert: SluiceArchiveKeyRotated
       expr: 'time() - max by (namespace, name) (sluice_archive_key_rotation_timestamp_seconds) < 86400
 
@@ -1779,7 +1885,9 @@ spec:
     - alert: SluiceReplayFailed
       expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged\"\
         } == 0\n)\nunless\nmax by (kind, namespace, name, reason) (\n  min_over_time(\n    sluice_object_ready{kind=\"ReplayJob\"\
-        , reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged\"}[30m] offset 1h\n  ) == 0\n)\n"
+        , reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged\"}[30m] offset 1h\n  ) == 0\n  unless on\
+        \ (kind, namespace, name) sluice_object_info{dry_run=\"true\"} offset 1h\n)\nunless on (kind, namespace, name) sluice_object_info{dry_run=\"\
+        true\"}\n"
       labels:
         severity: warning
       annotations:
@@ -1788,20 +1896,22 @@ spec:
           target topic, without duplicates. This alert stops one hour after the failure.
         runbook_url: https://docs.example/runbooks/SluiceReplayFailed.md
     - alert: SluiceReplayStuck
-      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"AwaitingApproval|GroupActive|TopicNotFound|WorkersNotStarted|Standby|Cluster.*|Kafka.*\"\
-        } == 0\n)\nand\nmax by (kind, namespace, name, reason) (sluice_object_ready offset 1h) == 0\nor\nmax by (kind, namespace,\
-        \ name, reason) (sluice_object_ready{kind=\"ReplayJob\", reason=\"Running\"}) == 0\nand\nmax by (kind, namespace,\
-        \ name, reason) (sluice_object_ready offset 1h) == 0\nand on (namespace, name)\nmax by (namespace, name) (changes(sluice_replay_offsets_done[1h]))\
-        \ == 0\nunless on (namespace, name)\nmax by (namespace, name) (\n  present_over_time(sluice_object_ready{kind=\"ReplayJob\"\
-        , reason=~\"Suspended|Holding|Paused\"}[1h])\n)\n"
+      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{\n    kind=\"ReplayJob\", reason!~\"Running|Suspended|Holding|Paused|Cancelled|Revoked\"\
+        ,\n    reason!~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged\"\n  } == 0\n)\nand\nmax by (kind,\
+        \ namespace, name, reason) (sluice_object_ready offset 1h) == 0\nunless on (kind, namespace, name) sluice_object_info{dry_run=\"\
+        true\"}\nor\nmax by (kind, namespace, name, reason) (sluice_object_ready{kind=\"ReplayJob\", reason=\"Running\"})\
+        \ == 0\nand\nmax by (kind, namespace, name, reason) (sluice_object_ready offset 1h) == 0\nand on (namespace, name)\n\
+        max by (namespace, name) (changes(sluice_replay_offsets_done[1h])) == 0\nunless on (namespace, name)\nmax by (namespace,\
+        \ name) (\n  present_over_time(sluice_object_ready{kind=\"ReplayJob\", reason=~\"Suspended|Holding|Paused\"}[1h])\n\
+        )\n"
       labels:
         severity: warning
       annotations:
         summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} isn''t making progress ({{ $labels.reason
           }})'
-        description: For an hour, the replay has either been running without progress, or been waiting for an approval, for
-          a group's consumers to stop, for its cluster or for its worker pods. A long pause can be normal for a replay that
-          uses pace.original, skipPresent or SkipSuperseded, and the runbook explains how to check.
+        description: For an hour, the replay has either been running without progress, or been waiting, for example for an
+          approval, for a group's consumers to stop, for its cluster or for its worker pods. A long pause can be normal for
+          a replay that uses pace.original, skipPresent or SkipSuperseded, and the runbook explains how to check.
         runbook_url: https://docs.example/runbooks/SluiceReplayStuck.md
     - alert: SluiceGlassBroken
       expr: "sum by (kind, namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))\n>\n(\n  sum by (kind, namespace,\

@@ -1376,3 +1376,246 @@ tests:
         exp_samples:
           - labels: '{severity="warning", namespace="demo", cluster="kafka"}'
             value: 1
+  - name: '50,000 dead letters in ten minutes exceed the limit until a Redrive sends them'
+    interval: 1m
+    input_series:
+      - series: 'sluice_consumer_group_dead_letters{namespace="shop",cluster="demo",group="billing",topic="orders-dlq"}'
+        values: '0x30 5000+5000x9 50000x360 0x10'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="billing",type="DeadLettersWithinLimit",status="False",reason="TooManyDeadLetters"}'
+        values: '_x31 1x370 stale'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceDeadLettersOverLimit", alertstate="firing"})
+        eval_time: 30m
+      - expr: count by (name) (ALERTS{alertname="SluiceDeadLettersOverLimit", alertstate="firing"})
+        eval_time: 31m
+        exp_samples:
+          - {labels: '{name="billing"}', value: 1}
+      - expr: count by (name) (ALERTS{alertname="SluiceDeadLettersOverLimit", alertstate="firing"})
+        eval_time: 400m
+        exp_samples:
+          - {labels: '{name="billing"}', value: 1}
+      - expr: count by (name) (ALERTS{alertname="SluiceDeadLettersOverLimit", alertstate="firing"})
+        eval_time: 403m
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceDeadLettersGrowing", alertstate="firing"}[400m]))
+        eval_time: 400m
+  - name: '100 dead letters every 20 minutes exceed the limit'
+    interval: 1m
+    input_series:
+      - series: 'sluice_consumer_group_dead_letters{namespace="shop",cluster="demo",group="billing",topic="orders-dlq"}'
+        values: '0x19 100x19 200x19 300x19 400x19 500x19 600x19 700x19 800x19 900x19'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="billing",type="DeadLettersWithinLimit",status="False",reason="TooManyDeadLetters"}'
+        values: '_x20 1x179'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceDeadLettersOverLimit", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{name="billing"}', value: 1}
+      - expr: count by (name) (ALERTS{alertname="SluiceDeadLettersOverLimit", alertstate="firing"})
+        eval_time: 199m
+        exp_samples:
+          - {labels: '{name="billing"}', value: 1}
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceDeadLettersGrowing", alertstate="firing"}[199m]))
+        eval_time: 199m
+  - name: 'one dead letter every 10 minutes is growth, and within the limit'
+    interval: 1m
+    input_series:
+      - series: 'sluice_consumer_group_dead_letters{namespace="shop",cluster="demo",group="billing",topic="orders-dlq"}'
+        values: '0x19 1x9 2x9 3x9 4x9 4x9'
+    promql_expr_test:
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceDeadLettersOverLimit", alertstate="firing"}[69m]))
+        eval_time: 69m
+      - expr: count by (group) (max_over_time(ALERTS{alertname="SluiceDeadLettersGrowing", alertstate="firing"}[69m]))
+        eval_time: 69m
+        exp_samples:
+          - {labels: '{group="billing"}', value: 1}
+  - name: 'lag above its limit alarms, unless it is brief or an error budget still allows it'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="strict",type="LagWithinObjective",status="False",reason="Lagging"}'
+        values: '1x30'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="tolerant",type="LagWithinObjective",status="False",reason="Lagging"}'
+        values: '1x30'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="spent",type="LagWithinObjective",status="False",reason="Lagging"}'
+        values: '1x30'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="brief",type="LagWithinObjective",status="False",reason="Lagging"}'
+        values: '1x3 stale'
+      - series: 'sluice_object_info{kind="ConsumerGroup",namespace="shop",name="strict",cluster="demo",group="Strict"}'
+        values: '1x30'
+      - series: 'sluice_object_info{kind="ConsumerGroup",namespace="shop",name="tolerant",cluster="demo",group="Tolerant"}'
+        values: '1x30'
+      - series: 'sluice_object_info{kind="ConsumerGroup",namespace="shop",name="spent",cluster="demo",group="Spent"}'
+        values: '1x30'
+      - series: 'sluice_consumer_group_error_budget_left_ratio{namespace="shop",cluster="demo",group="Tolerant"}'
+        values: '0.5x30'
+      - series: 'sluice_consumer_group_error_budget_left_ratio{namespace="shop",cluster="demo",group="Spent"}'
+        values: '0x30'
+      - series: 'sluice_consumer_group_error_budget_left_ratio{namespace="shop",cluster="other",group="Strict"}'
+        values: '1x30'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceConsumerGroupLagOverLimit", alertstate="firing"})
+        eval_time: 4m
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceConsumerGroupLagOverLimit", alertstate="firing"}[20m]))
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{name="strict"}', value: 1}
+          - {labels: '{name="spent"}', value: 1}
+  - name: 'a spent error budget alarms for a day'
+    interval: 5m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="billing",type="WithinErrorBudget",status="False",reason="BudgetSpent"}'
+        values: '1x320'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="burning",type="WithinErrorBudget",status="False",reason="BudgetBurning"}'
+        values: '1x320'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceConsumerGroupBudgetSpent", alertstate="firing"})
+        eval_time: 23h
+        exp_samples:
+          - {labels: '{name="billing"}', value: 1}
+      - expr: count by (name) (ALERTS{alertname="SluiceConsumerGroupBudgetSpent", alertstate="firing"})
+        eval_time: 25h
+  - name: 'a group that waits for an open transaction alarms only if the transaction hangs'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="hanging",type="Stuck",status="True",reason="OpenTransaction"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="long",type="Stuck",status="True",reason="OpenTransaction"}'
+        values: '1x15 stale'
+    promql_expr_test:
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceConsumerGroupStuck", alertstate="firing"}[40m]))
+        eval_time: 40m
+      - expr: count by (name) (ALERTS{alertname="SluiceConsumerGroupStuck", alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{name="hanging"}', value: 1}
+  - name: 'backpressure alarms if it cannot set or remove a quota, and not while it works'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="helpless",type="Backpressure",status="False",reason="CannotSlow"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="shop",name="working",type="Backpressure",status="True",reason="Lagging"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="User",namespace="shop",name="slowed",type="Slowed",status="True",reason="Lagging"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="User",namespace="shop",name="kept",type="Slowed",status="True",reason="ReadOnly"}'
+        values: '1x40'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceBackpressureFailing", alertstate="firing"})
+        eval_time: 25m
+      - expr: count by (name) (ALERTS{alertname="SluiceBackpressureFailing", alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{name="helpless"}', value: 1}
+          - {labels: '{name="kept"}', value: 1}
+  - name: 'clients that cannot be restarted alarm, and those that wait for their window do not'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="User",namespace="shop",name="stuck",type="ClientsRestarted",status="False",reason="RolloutStuck"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="User",namespace="shop",name="waiting",type="ClientsRestarted",status="False",reason="WaitingForWindow"}'
+        values: '1x40'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceClientsNotRestarted", alertstate="firing"})
+        eval_time: 25m
+      - expr: count by (name) (ALERTS{alertname="SluiceClientsNotRestarted", alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{name="stuck"}', value: 1}
+  - name: 'a setting of a cluster that is not applied for an hour alarms'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="shop",name="taken",type="BootstrapServicesReady",status="False",reason="Conflict"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="shop",name="uncovered",type="BootstrapServicesReady",status="False",reason="CertificateRefused"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="shop",name="slow",type="LogLevelsApplied",status="False",reason="LogLevelsPending"}'
+        values: '1x3 stale'
+    promql_expr_test:
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceClusterSettingNotApplied", alertstate="firing"}[65m]))
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{name="uncovered"}', value: 1}
+  - name: 'a bootstrap name that somebody takes back alarms within minutes, unlike one that is listed in advance'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="shop",name="taken",type="BootstrapServicesReady",status="False",reason="Conflict"}'
+        values: '1x5 stale'
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="shop",name="early",type="BootstrapServicesReady",status="False",reason="ConfirmationRequired"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: count by (name, severity) (ALERTS{alertname="SluiceBootstrapNameTaken", alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{name="taken", severity="critical"}', value: 1}
+      - expr: count by (name) (ALERTS{alertname="SluiceBootstrapNameTaken"})
+        eval_time: 8m
+  - name: 'an archive alarms soon if its cleanup fails, and after two days if it is delayed'
+    interval: 5m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="shop",name="failed",type="ErasuresComplete",status="False",reason="WorkerFailed"}'
+        values: '1x600'
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="shop",name="late",type="ExpiredOnTime",status="False",reason="ExpiryDelayed"}'
+        values: '1x600'
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="shop",name="one-day",type="KeysReplaced",status="False",reason="Progressing"}'
+        values: '1x300 stale'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceArchiveCleanupLate", alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{name="failed"}', value: 1}
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceArchiveCleanupLate", alertstate="firing"}[44h]))
+        eval_time: 44h
+        exp_samples:
+          - {labels: '{name="failed"}', value: 1}
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceArchiveCleanupLate", alertstate="firing"}[49h]))
+        eval_time: 49h
+        exp_samples:
+          - {labels: '{name="failed"}', value: 1}
+          - {labels: '{name="late"}', value: 1}
+  - name: 'a refused replay raises its alert for an hour although it has replaced a refused dry run'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="shop",name="again",reason="Refused"}'
+        values: '0x140'
+      - series: 'sluice_object_info{kind="ReplayJob",namespace="shop",name="again",cluster="demo",dry_run="true"}'
+        values: '1x69 stale'
+      - series: 'sluice_object_info{kind="ReplayJob",namespace="shop",name="again",cluster="demo"}'
+        values: '_x70 1x70'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 69m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 75m
+        exp_samples:
+          - {labels: '{}', value: 1}
+      - expr: count(ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 135m
+        exp_samples: []
+  - name: 'a dry run that is refused or waits alarms nobody'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="shop",name="real",reason="Refused"}'
+        values: '0x70'
+      - series: 'sluice_object_info{kind="ReplayJob",namespace="shop",name="real",cluster="demo"}'
+        values: '1x70'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="shop",name="preview",reason="Refused"}'
+        values: '0x70'
+      - series: 'sluice_object_info{kind="ReplayJob",namespace="shop",name="preview",cluster="demo",dry_run="true"}'
+        values: '1x70'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="shop",name="waits",reason="ArchiveNotFound"}'
+        values: '0x70'
+      - series: 'sluice_object_info{kind="ReplayJob",namespace="shop",name="waits",cluster="demo"}'
+        values: '1x70'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="shop",name="preview-waits",reason="TopicNotFound"}'
+        values: '0x70'
+      - series: 'sluice_object_info{kind="ReplayJob",namespace="shop",name="preview-waits",cluster="demo",dry_run="true"}'
+        values: '1x70'
+    promql_expr_test:
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceReplayFailed", alertstate="firing"}[69m]))
+        eval_time: 69m
+        exp_samples:
+          - {labels: '{name="real"}', value: 1}
+      - expr: count by (name) (max_over_time(ALERTS{alertname="SluiceReplayStuck", alertstate="firing"}[69m]))
+        eval_time: 69m
+        exp_samples:
+          - {labels: '{name="waits"}', value: 1}

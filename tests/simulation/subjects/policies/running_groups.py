@@ -11,6 +11,7 @@ _COVERED = "an approval covers the target offsets, and at most the skip that the
 _ENDS = "an approval that was given in advance ends with waitForInactiveSeconds"
 _NO_OUTAGE = "a Rewind to a time or an offset is approved before its consumers stop"
 _ANNOUNCED = "a Rewind says in time that it needs an approval after the stop"
+_NOT_NEEDED = "a skip that the group has made needless moves nothing, and needs no stop"
 _TARGET = 6
 """Each partition has twice as many records."""
 _WAIT_SECONDS = 600
@@ -32,16 +33,23 @@ class RunningGroups(Subject):
         change=CHANGES,
         glass=(False, False, True),
         death=DEATHS,
+        only_forward=(False, False, True),
     )
-    def rewind_running_group(self, to="time", only_back=False, change="none", glass=False, death=None):
+    def rewind_running_group(
+        self, to="time", only_back=False, change="none", glass=False, death=None, only_forward=False
+    ):
         simulation, clusters = self.simulation, self.simulation.clusters
         clusters.death = death
         clusters.configure(CLUSTER, replayPolicy={"approvals": 1})
         self._name = f"running-{next(self._numbers)}"
         self._only_back = only_back
+        # Both directions are rejected, and a shift back that only moves forward has nothing to approve.
+        self._only_forward = only_forward and not only_back and to != "shift"
         self._glass = glass
         goals = {"time": self._start_group(), "offset": _TARGET, "shift": -1}
         rewind = {"group": self._name, "to": {to: goals[to]}, "onlyBack": only_back}
+        if self._only_forward:
+            rewind["onlyForward"] = True
         spec = {"mode": "Rewind", "rewind": rewind | {"waitForInactiveSeconds": _WAIT_SECONDS}}
         attempt = simulation.workers.create(self._name, spec)
         clusters.settle()
@@ -86,6 +94,10 @@ class RunningGroups(Subject):
 
         self._change(change)
         simulation.wait(65)
+        if change == "reads on" and self._only_forward and "offset" in attempt.spec["rewind"]["to"]:
+            self._await(attempt, "Completed", _NOT_NEEDED)
+            self._require(self._get_offsets() == {0: _TARGET + 5, 1: _TARGET + 1}, _NOT_NEEDED, attempt)
+            return
         if change == "gets a partition" or (change == "moves back" and not self._only_back):
             self._await(attempt, "AwaitingApproval", _COVERED)
             seen = self._review(attempt)
@@ -136,6 +148,8 @@ class RunningGroups(Subject):
             is_new_partition = number == 2 and "time" in attempt.spec["rewind"]["to"]
             target = 0 if is_new_partition else _TARGET
             expected = max(first, min(target, before[number]) if self._only_back else target)
+            if self._only_forward:
+                expected = max(expected, before[number])
             skipped = set(range(max(first, before[number]), after))
             seen_target, seen_skipped = seen.get(number, (None, set()))
             if (after, seen_target) != (expected, target) or not skipped <= seen_skipped:

@@ -2,19 +2,21 @@
 
 Each act has names of its own, and runs to its end. The checks read Kafka and the Secrets, as clients do.
 
-=============  ============================================================================================
-``tool.py``    the rename itself, at several speeds and with an operator that dies
-``users.py``   Users with each kind of credentials, rotations, revocations, strangers and open listeners
-``groups.py``  ConsumerGroups with their offsets, and backpressure while the group or the User is renamed
-``topics.py``  Topics with ``untilConsumedBy``, which are also pruned and reverted, and RetentionHolds
-=============  ============================================================================================
+==============  ============================================================================================
+``tool.py``     the rename itself, at several speeds and with an operator that dies
+``users.py``    Users with each kind of credentials, rotations, revocations, strangers and open listeners
+``groups.py``   ConsumerGroups with their offsets, and backpressure while the group or the User is renamed
+``topics.py``   Topics with ``untilConsumedBy``, which are also pruned and reverted, and RetentionHolds
+``pruning.py``  Argo CD, which prunes first: successors in time and too late, and Applications that are deleted
+==============  ============================================================================================
 """
 
 from tests.simulation.subjects.cluster import ExternalCluster
 from tests.simulation.subjects.renames.groups import RenamedGroups
+from tests.simulation.subjects.renames.pruning import PruningTool
 from tests.simulation.subjects.renames.tool import RenamingTool
 from tests.simulation.subjects.renames.topics import RenamedTopics
 from tests.simulation.subjects.renames.users import ClusterWithOpenListener, RenamedUsers
 
-RENAMES = (ExternalCluster, RenamingTool, RenamedUsers, RenamedGroups, RenamedTopics)
+RENAMES = (ExternalCluster, RenamingTool, RenamedUsers, RenamedGroups, RenamedTopics, PruningTool)
 RENAMED_LOGINS = (ClusterWithOpenListener, RenamingTool, RenamedUsers)

@@ -9,7 +9,7 @@ from tests.simulation.subjects.cluster import CLUSTER_REF
 PACES = ("one sync", "two commits", "operator away")
 DEATHS = (None, None, *range(1, 9))
 """The number of writes after which the operator dies."""
-_NAME_FIELDS = {"User": "userName", "ConsumerGroup": "groupId", "Topic": "topicName"}
+NAME_FIELDS = {"User": "userName", "ConsumerGroup": "groupId", "Topic": "topicName"}
 _SETTLE_SECONDS = 20
 
 
@@ -33,7 +33,7 @@ class RenamingTool(Subject):
         """Returns the new key. ``between`` is called with it after the new object is applied."""
         simulation = self.simulation
         new = old._replace(name=f"renamed-{old.name}", namespace=namespace or old.namespace)
-        spec = {_NAME_FIELDS[old.kind]: old.name, **simulation.manifests[old]["spec"]}
+        spec = {NAME_FIELDS[old.kind]: old.name, **simulation.manifests[old]["spec"]}
         if pace == "operator away" and "passwordSecretRef" not in spec:  # that field needs the webhook
             self.stop_operator()
         if simulation.apply(*new, merge_patch(spec, changes or {})) is None:

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from sluice.api.objects import Key
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.access.cluster import AccessCluster
-from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from tests.simulation.subjects.renames.tool import DEATHS, PACES
 from tests.simulation.subjects.users.credentials import Credentials, encode_values
 
@@ -16,6 +16,7 @@ _PERMISSIONS = {
     "quotas": {"consumerByteRate": 70_000},
 }
 _OWN_PASSWORD = {"passwordSecretRef": {"name": "chosen", "key": "password"}}
+_OF_STRIMZI = {"strimzi.io/kind": "KafkaUser", "strimzi.io/cluster": "old"}
 _KINDS = {
     "password": {"authentication": SCRAM},
     "own password": {"authentication": SCRAM, **_OWN_PASSWORD},
@@ -61,16 +62,16 @@ class RenamedUsers(Subject):
         """The User is renamed twice, and then deleted."""
         tool = self.simulation.tool
         first = self._create(kind, has_secret_name=has_secret_name and kind != "external")
-        credentials = self._read_credentials(first)
-        with self._expect_no_change(first):
+        credentials = self.read_credentials(first)
+        with self.expect_no_change(first):
             second = tool.rename(first, pace, death)
             third = tool.rename(second, "one sync", None)
         self.simulation.expect_ready(third)
         tool.require(not self.simulation.get(first) and not self.simulation.get(second), _GOES, first)
-        tool.require(credentials is None or self._works(credentials), _STILL_WORKS, third)
+        tool.require(credentials is None or self.works(credentials), _STILL_WORKS, third)
 
         tool.remove(third)
-        has_permissions = self._may_read(f"User:{first.name}") or (credentials and self._works(credentials))
+        has_permissions = self._may_read(f"User:{first.name}") or (credentials and self.works(credentials))
         tool.require(not has_permissions and self._read_secret(first) is None, _LOSES_ACCESS, third)
 
     @action(2, always=True, kind=list_rotated_kinds, interrupted=DEATHS, death=DEATHS)
@@ -78,14 +79,14 @@ class RenamedUsers(Subject):
         """``interrupted``: the writes of the rotation after which the operator dies, and misses the rename."""
         tool = self.simulation.tool
         old = self._create(kind)
-        before = self._read_credentials(old)
+        before = self.read_credentials(old)
         self._request(old, "sluice.dev/rotate", interrupted)
-        between = self._read_credentials(old)
+        between = self.read_credentials(old)
         new = tool.rename(old, "operator away", death)
 
-        after = self._read_credentials(old)
+        after = self.read_credentials(old)
         tool.require(after and after.login != before.login, "a rotation survives a rename", new)
-        tool.require(all(map(self._works, (before, between, after))), _STILL_WORKS, new)
+        tool.require(all(map(self.works, (before, between, after))), _STILL_WORKS, new)
         tool.remove(new)
 
     @action(2, always=True, kind=list_rotated_kinds, interrupted=(0, *DEATHS), death=DEATHS)
@@ -93,13 +94,13 @@ class RenamedUsers(Subject):
         """The new manifest doesn't have the request, because the command has set it."""
         tool = self.simulation.tool
         old = self._create(kind)
-        leaked = self._read_credentials(old)
+        leaked = self.read_credentials(old)
         self._request(old, "sluice.dev/revoke", interrupted)
         new = tool.rename(old, "operator away", death)
 
         tool.require(not leaked.list_principals(self.simulation), _STAYS_REVOKED, new)
-        present = self._read_credentials(old)
-        tool.require(present and self._works(present), "the Secret of a ready User works", new)
+        present = self.read_credentials(old)
+        tool.require(present and self.works(present), "the Secret of a ready User works", new)
         tool.remove(new)
 
     @action(1.5, always=True, stranger=("other namespace", "late", "can't read the password"), pace=PACES)
@@ -107,7 +108,7 @@ class RenamedUsers(Subject):
         simulation = self.simulation
         tool = self.simulation.tool
         old = self._create("own password" if stranger == "can't read the password" else "password")
-        credentials = self._read_credentials(old)
+        credentials = self.read_credentials(old)
         if stranger == "other namespace":
             new = tool.rename(old, pace, None, namespace="billing")
         elif stranger == "late":
@@ -122,6 +123,33 @@ class RenamedUsers(Subject):
         simulation.expect_ready(new)
         tool.remove(new)
 
+    @action(1.5, always=True, owner=("a User", "Strimzi", "somebody else"), waited=(5, 400))
+    def wait_for_secret_name(self, owner, waited):
+        """The new User is another principal, whose pods are to mount a Secret of the same name."""
+        simulation = self.simulation
+        tool = self.simulation.tool
+        old = self._create("password") if owner == "a User" else Key("User", "shop", tool.choose_name())
+        secret = Key("Secret", old.namespace, f"{old.name}-kafka")
+        if owner != "a User":
+            labels = _OF_STRIMZI if owner == "Strimzi" else {}
+            metadata = {"namespace": secret.namespace, "name": secret.name, "labels": labels}
+            simulation.kubernetes.put({"kind": "Secret", "metadata": metadata, "data": encode_values({"a": "b"})})
+        before = simulation.get(secret)
+        new = old._replace(name=f"after-{old.name}")
+        simulation.apply(
+            *new, {"clusterRef": CLUSTER_REF, "secretName": secret.name, **_KINDS["password"], **_PERMISSIONS}
+        )
+        simulation.wait(waited)
+        tool.require(simulation.get(secret) == before, "a User changes only its own Secret", new)
+
+        simulation.delete(old if owner == "a User" else secret)
+        simulation.wait(10)
+        credentials = Credentials.read(new, None, simulation.get(secret))
+        tool.require(
+            credentials and self.works(credentials), "a User gets a Secret's name seconds after it is free", new
+        )
+        tool.remove(new)
+
     @action(1.5, always=True, when=lambda users, **_: not users.is_external, is_early=(True, False), death=DEATHS)
     def rename_user_of_listener(self, is_early, death):
         """``is_early``: the listener gets the new name before the old User is deleted, and otherwise afterwards."""
@@ -131,7 +159,7 @@ class RenamedUsers(Subject):
         self._point_listener(old)
         tool.create(old, authentication="None", **_PERMISSIONS)
         client = simulation.cluster.nodes.connect_anonymously("plain")
-        with self._expect_no_change(old):
+        with self.expect_no_change(old):
             new = tool.rename(old, "two commits", death, between=self._point_listener if is_early else lambda _: None)
             self._point_listener(new)
             tool.settle()
@@ -150,7 +178,7 @@ class RenamedUsers(Subject):
         self._point_listener(first)
         tool.create(first, authentication="None", **_PERMISSIONS)
         client = simulation.cluster.nodes.connect_anonymously("plain")
-        with self._expect_no_change(first):
+        with self.expect_no_change(first):
             second = tool.rename(first, "two commits", None)
             third = tool.rename(second, pace, death)
             self._point_listener(third)
@@ -190,10 +218,10 @@ class RenamedUsers(Subject):
         """The Secret that the pods of a User's clients have mounted from the start."""
         return self.simulation.get(Key("Secret", first.namespace, f"{first.name}-kafka"))
 
-    def _read_credentials(self, first):
+    def read_credentials(self, first):
         return Credentials.read(first, None, self._read_secret(first))
 
-    def _works(self, credentials):
+    def works(self, credentials):
         principal = credentials.find_principal(self.simulation)
         return principal is not None and self._may_read(principal)
 
@@ -204,7 +232,7 @@ class RenamedUsers(Subject):
         self._secret_versions.append((body["metadata"]["name"], None if change == "DELETED" else body.get("data")))
 
     @contextmanager
-    def _expect_no_change(self, first):
+    def expect_no_change(self, first):
         """Check every write in between, so that no gap is too short to be seen."""
         simulation = self.simulation
         start = len(simulation.kafka.journal)

@@ -8,6 +8,7 @@ from collections import Counter
 from tests.simulation.kafka import NewRecord
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER_REF
+from tests.simulation.subjects.plan_warnings import list_warned
 from tests.simulation.subjects.replays.workers import ENDED
 
 FORMATS = {"spring": "Spring", "pointers": "ShareGroup", "copies": "ShareGroup"}
@@ -157,3 +158,5 @@ class Redrives(Subject):
         beside = [one for one in self._attempts[kind][-2:] if self.simulation.get(one.key) or one is attempt]
         if before & set(sent) and not any("twice" in one.words for one in beside):
             violate("no dead letter is sent again without a word", attempt.words)
+        if is_waiting and before & set(sent) and not list_warned(attempt.status, "UnknownCopies"):
+            violate("Redrives of waiting dead letters send none twice", attempt.words)

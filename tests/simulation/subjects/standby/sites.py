@@ -60,9 +60,10 @@ class Site:
         copy: that cluster's own copy of the bucket, or None.
         may_open: whether somebody has asked for that cluster to accept clients.
         lost_statuses: when its objects were last restored without their statuses.
+        writes_of_next_pod: the number of writes after which the next pod that starts dies, or None.
     """
 
-    purpose = copy = None
+    purpose = copy = writes_of_next_pod = None
     may_open = False
     lost_statuses = -math.inf
 
@@ -96,6 +97,8 @@ class Site:
     async def _run_in_process(self, run_command, *arguments):
         """A pod that is killed sends no further request, not even to abort its transaction."""
         self.pods.append(pod := processes.Process(self.region.loop))
+        pod.writes_left = self.writes_of_next_pod
+        self.writes_of_next_pod = None
         try:
             return await asyncio.shield(pod.start(run_command(*arguments)))
         finally:

@@ -6,5 +6,6 @@ Each act that moves a group has a new group of its own, and runs to its end, so 
 from tests.simulation.subjects.starts.groups import DeclaredGroups
 from tests.simulation.subjects.starts.records import MixedRecords
 from tests.simulation.subjects.starts.rewinds import ExactRewinds
+from tests.simulation.subjects.starts.skips import Skips
 
-STARTS = (MixedRecords, ExactRewinds, DeclaredGroups)
+STARTS = (MixedRecords, ExactRewinds, DeclaredGroups, Skips)

@@ -43,7 +43,7 @@ def test_without_a_user_listings_have_the_objects_and_say_that_kafka_is_missing(
         ("orders", 2, None),
     ]
     assert "only the information in Kubernetes" in listed.stderr
-    assert "Create a User" in listed.stderr
+    assert "with --user SECRET" in listed.stderr
 
     shown = shop.command("topic", "show", "shop/orders")
     assert ["User:app", "kafka/app", "yes", "no"] in [line.split() for line in shown.stdout.splitlines()], shown.output
@@ -86,8 +86,8 @@ def test_status_opens_with_the_cluster_and_has_the_lag_if_a_user_can_ask_kafka(s
     shown = look(shop, "status")
     assert shown.stdout.startswith(f"Cluster:       {CLUSTER.namespace}/{CLUSTER.name}: ready, external")
     assert (shown.exit_code, last_row(shown)[3:]) == (0, ["unknown", "unknown", "shop/billing"])
-    assert "Create a User" in shown.stderr
-    assert "--user" not in shown.stderr
+    assert "with --user SECRET" in shown.stderr
+    assert "kubectl sluice group show" in shown.stderr
 
     add_viewer(shop)
     shown = look(shop, "status")
@@ -114,7 +114,7 @@ def test_status_shows_the_kinds_that_may_be_listed_and_isnt_green(shop):
 def test_a_watched_group_is_read_from_kafka_or_else_from_its_object(shop):
     shown = look(shop, "group", "show", "billing", "-w", ctrl_c=7)
     assert "Lag:           unknown" in shown.stdout
-    assert "Create a User" in shown.stdout
+    assert "with --user SECRET" in shown.stdout
 
     add_viewer(shop)
     shown = look(shop, "group", "show", "billing", "-w", ctrl_c=7)
@@ -204,10 +204,34 @@ def test_a_group_mentions_offsets_in_a_topic_that_has_left_its_spec(shop):
     assert (measured.exit_code, "only the topics in spec.topics" in measured.stderr) == (0, True), measured.output
 
 
-def test_a_read_only_cluster_advises_a_configuration_file_instead_of_a_new_user(shop):
+def test_a_read_only_cluster_advises_existing_credentials_instead_of_a_new_user(shop):
     shop.edit(CLUSTER, {"external": {"readOnly": True}})
+    shop.apply("User", "shop", "new", {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512"})
     shop.wait(5)
     for words in (("topic", "list"), ("topic", "tail", "orders"), ("status",)):
         advice = " ".join(look(shop, *words).stderr.split())
-        assert "kubectl sluice topic list --config FILE" in advice
+        assert "with --user SECRET" in advice
         assert "Create a User" not in advice
+
+
+def test_status_has_the_lag_with_a_named_secret(shop):
+    shown = look(shop, "status", "--user", "kafka/sluice-login")
+    assert (shown.exit_code, last_row(shown)) == (0, ["billing", "Empty", "0", "0", "0", "shop/billing"])
+    assert shown.stderr == ""
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "said"),
+    [
+        (("status", "--user", "kafka/typo"), 1, "no User or Secret kafka/typo was found"),
+        (("dashboard", "--user", "kafka/typo"), 1, "no User or Secret kafka/typo was found"),
+        (("audit", "--user", "kafka/typo"), 1, "no User or Secret kafka/typo was found"),
+        (("status", "--cluster", "kafka/demo"), 2, "add --user"),
+        (("dashboard", "--cluster", "kafka/demo"), 2, "add --user"),
+        (("status", "--user", "kafka/sluice-login", "-o", "json"), 2, "leave out --user"),
+    ],
+)
+def test_credentials_that_would_not_be_used_are_refused_at_the_start(shop, words, code, said):
+    refused = look(shop, *words)
+    assert (refused.exit_code, refused.stdout) == (code, "")
+    assert said in " ".join(refused.stderr.split())

@@ -186,11 +186,6 @@ def test_a_reader_without_the_right_is_named_with_the_missing_acl() -> None:
     )
 
 
-def test_who_reads_has_to_be_said() -> None:
-    found = CliRunner().invoke(app, ["audit"])
-    assert (found.exit_code, "--user" in found.output) == (1, True)
-
-
 def test_a_replays_report_leaves_out_a_hold_an_erasure_and_a_restore_of_the_same_name() -> None:
     replays = [{"fact": "Planned", "uid": "first"}, {"fact": "Approved", "uid": "applied-again"}]
     others = [
@@ -270,6 +265,16 @@ def test_the_final_moves_of_a_rewind_do_not_change_what_was_approved_in_advance(
     texts = [fact.text for fact in entry_of(final).plan]
     assert "10 offsets back and 0 offsets forward, in 1 partition" in texts
     assert "allows the group to skip only up to 10 records at orders/0:20 to 29" in texts
+
+
+def test_the_row_of_a_redrive_has_only_the_unusual_routes_and_its_report_has_all() -> None:
+    routes = [{"origin": "orders"}, {"origin": "refunds", "target": "trial"}]
+    redrive = {"redrive": {"format": "Spring", "topics": routes}, "provenance": "Headers"}
+    entry = PLANNED | redrive | {"source": {"topic": "dlq"}, "offsets": 0, "partitions": []}
+    row = facts_table([entry], set())
+    assert "dead letters of refunds go to trial" in row
+    assert "dead letters of orders" not in row
+    assert "dead letters of orders go to orders" in [fact.text for fact in entry_of(entry).plan]
 
 
 def test_an_expression_cannot_pass_for_another_filter_in_the_table() -> None:

@@ -48,6 +48,11 @@ def job(dry_run: bool = False, **status: Any) -> ReplayJob:
     )
 
 
+def test_a_dry_run_leaves_out_the_topic_ids_that_only_an_approval_needs() -> None:
+    lines = plan_output.format_plan(job(dry_run=True, plan=PLAN))
+    assert lines == [line for line in plan_output.format_plan(job(plan=PLAN)) if "Topic ids" not in line]
+
+
 def test_an_ordinary_plan_is_short_and_says_that_it_selects_all_records() -> None:
     assert plan_output.format_plan(job(plan=PLAN)) == [
         "departures → again, planned 2026-11-01 10:00:00 UTC (plan abc)",

@@ -190,7 +190,8 @@ def test_a_rewind_that_skips_records_needs_a_yes(operator: Operator, monkeypatch
     result = run(f"{REWIND} 9h")
     assert result.exit_code == 1
     assert "the group skips up to 300 records that it hasn't read: 300 in sales" in result.output
-    assert "To accept that, add --yes; to move offsets only backward, add --only-back" in result.output
+    assert "To accept that, add --yes, and use --only-forward" in result.output
+    assert "--only-back" not in result.output, "with that flag, this Rewind would move nothing"
     assert operator.objects == {}
     assert typed(monkeypatch, f"{REWIND} 9h", "n").exit_code == 1
     assert operator.objects == {}
@@ -207,10 +208,10 @@ def test_a_rewind_that_skips_nothing_or_may_do_so_is_created_at_once(operator: O
     assert len(operator.created) == 1
 
 
-def test_a_dry_run_says_how_to_see_its_plan_and_how_to_run_the_replay(operator: Operator) -> None:
+def test_a_dry_run_without_a_plan_says_how_to_see_its_plan_but_not_how_to_run_the_replay(operator: Operator) -> None:
     told = run(f"{REWIND} 9h --dry-run").stdout
-    assert "created as a dry run. To see its plan, run kubectl sluice replay plan " in told
-    assert "delete the dry run (kubectl delete replayjob.sluice.dev " in told
+    assert told.endswith("there is no plan yet. To see its plan later, run kubectl sluice replay plan back -n n\n")
+    assert "without --dry-run" not in told
 
 
 def test_a_rewind_back_to_an_offset_is_created_after_a_look(operator: Operator) -> None:
@@ -248,11 +249,11 @@ REDRIVE = "replay create back -n n --cluster demo --dead-letters-of billing --re
         ("--key k --from waiting", "Waiting"),
         ("--from Earliest", "Earliest"),
         ("--to 100", "Earliest"),
-        ("--key k", "Earliest"),
-        ("--exclude-replayed", "Earliest"),
+        ("--key k", "Waiting"),
+        ("--exclude-replayed", "Waiting"),
     ],
 )
-def test_a_groups_dead_letters_are_the_waiting_ones_unless_flags_choose_some(more: str, start: str) -> None:
+def test_a_groups_dead_letters_are_the_waiting_ones_unless_a_range_is_set(more: str, start: str) -> None:
     result = run(f"{REDRIVE} {more} -o yaml")
     assert yaml.safe_load(result.stdout)["spec"]["source"]["range"]["from"] == {"at": start}
 
@@ -325,8 +326,40 @@ def test_the_question_of_a_rewind_names_the_flag_that_skips_nothing(
 ) -> None:
     operator.has_read_returns = True
     said = typed(monkeypatch, f"{REWIND} 1h", "n").stderr
-    assert "; to avoid moving any offset forward, set spec.rewind.onlyBack (--only-back)" in said
+    assert "; with spec.rewind.onlyBack (--only-back), a Rewind moves no offset forward" in said
     assert operator.created == []
+
+
+@pytest.mark.parametrize(
+    ("flags", "is_set"),
+    [("401", True), ("401 --yes", True), ("400", True), ("399", False), ("401 --only-back", False), ("-0", False)],
+)
+def test_a_rewind_whose_plan_moves_nothing_back_is_created_with_only_forward(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch, flags: str, is_set: bool
+) -> None:
+    said = typed(monkeypatch, f"{REWIND} {flags}", "y").stderr
+    (spec,) = operator.created
+    assert spec["rewind"].get("onlyForward", False) is is_set
+    assert ("forward only" in said) == (flags == "401")
+
+
+@pytest.mark.parametrize(
+    ("flags", "is_noted"),
+    [
+        ("--key 4 --yes", True),
+        ("--exclude-replayed -o yaml", True),
+        ("--key 4 --from Waiting", False),
+        ("--key 4 --from Earliest --yes", False),
+        ("--key 4 --to 1h --yes", False),
+        ("--yes", False),
+    ],
+)
+def test_a_filtered_redrive_without_a_range_says_that_it_leaves_out_what_no_longer_waits(
+    operator: Operator, flags: str, is_noted: bool
+) -> None:
+    result = run(f"{REDRIVE} {flags}")
+    assert result.exit_code == 0, result.output
+    assert ("already sent or given up, add --from Earliest" in result.stderr) == is_noted
 
 
 def test_a_copy_can_choose_partitions_by_key() -> None:
@@ -387,7 +420,7 @@ def test_a_replay_that_ends_at_once_without_success_fails_the_command(
     operator.obstacle = (phase, phase, "there is a reason")
     result = run(command)
     assert (result.exit_code, result.stdout) == (1, "")
-    assert result.stderr == f"back was created, but {outcome}: there is a reason\n"
+    assert result.stderr.startswith(f"back was created, but {outcome}: there is a reason\n")
 
 
 def test_the_command_waits_longer_for_a_refusal_that_its_dry_run_has_announced(
@@ -451,8 +484,9 @@ def test_a_target_with_too_few_partitions_is_refused_with_the_flag_once(operator
 
 
 def test_each_flag_that_a_warning_names_exists() -> None:
-    create = typer.main.get_command(app).commands["replay"].commands["create"]
-    flags = {flag for parameter in create.params for flag in parameter.opts}
+    groups = typer.main.get_command(app).commands
+    parameters = [*groups["replay"].commands["create"].params, *groups["group"].commands["dismiss"].params]
+    flags = {flag for parameter in parameters for flag in parameter.opts}
     assert set(FLAG_OF_SETTING.values()) <= flags
 
 

@@ -22,7 +22,7 @@ from sluice.plan.replay.rewind.descriptions import describe_skips
 from tests.support.docs import understood
 
 NOW = datetime(2026, 11, 24, tzinfo=UTC)
-SKIP = "kubectl sluice group rewind billing --topic orders:2 --to 38 -n shop"
+SKIP = "kubectl sluice group rewind billing --topic orders:2 --to 38 --only-forward -n shop"
 
 
 def create(flags: str) -> Result:
@@ -122,6 +122,18 @@ def test_group_show_and_doctor_offer_the_command_that_skips_one_record() -> None
     assert offer_skip(parse(body)) == f"To skip the record at orders/2:37, run:\n  {SKIP}"
     assert any(SKIP in finding.what for finding in diagnose_object(body, NOW))
     understood(SKIP)
+
+
+def test_group_show_offers_no_skip_while_the_member_is_busy() -> None:
+    body = make_stuck_group(blocked=False)
+    body["status"]["stuck"][0]["memberBusy"] = True
+    assert offer_skip(parse(body)) == ""
+
+
+def test_a_rewind_has_at_most_one_direction() -> None:
+    assert json.loads(create("--to 38 --only-forward").stdout)["spec"]["rewind"]["onlyForward"] is True
+    result = create("--to 38 --only-forward --only-back")
+    assert (result.exit_code, result.stderr.strip()) == (1, "set only one of --only-back and --only-forward")
 
 
 def test_no_skip_is_offered_behind_an_open_transaction() -> None:

@@ -12,6 +12,8 @@ from sluice.api.reasons import Reason
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.status import ClusterReport, build_cluster_status
 from sluice.engine.cluster.step_values import NodeDecision
+from sluice.plan.browse.cluster_view import summarise_cluster
+from sluice.plan.certificates import AUTHORITY_LIFETIME, LIFETIME
 from sluice.plan.cluster.restart_gate import RestartWait
 from sluice.plan.problem import Problem
 from tests.unit.engine.cluster.clusters import DEMO
@@ -105,3 +107,21 @@ async def test_other_problems_are_still_reported_before_a_failed_disk(world):
     ready = read_ready(world, replace(await stop_broker(world, FULL), lost=[growing, ATTRIBUTES]))
     assert ready.reason == "GrowingVolumes"
     assert ready.message.index("its disk is full") < ready.message.index(ATTRIBUTES.message)
+
+
+async def test_a_cluster_of_one_node_doesnt_count_its_nodes(world):
+    report = ClusterReport.before_kafka(await apply_pools(world, make_pool(1)))
+    members = [replace(one, why_target="a change") for one in report.decided.view.members]
+    upgrade = UpgradeStatus(phase=UpgradePhase.PROGRESSING, target="t", what="a change", started_at="")
+    view = replace(report.decided.view, members=members, upgrade=upgrade)
+    _, message = replace(report, decided=NodeDecision(RestartWait(["a pod"], False), view)).progress()
+    assert message.startswith("the only node is still to be restarted")
+
+
+async def test_without_spec_keys_the_nodes_certificates_are_shown_before_the_ca_that_outlives_them(world):
+    status = build_status(world, ClusterReport.before_kafka(await apply_pools(world, make_pool(3))))
+    now = world.context.clock()
+    body = {"kind": "MessagingCluster", "metadata": {"namespace": "ns", "name": "demo"}, "status": status.manifest()}
+    first, second = summarise_cluster(body, now, ca_expires=now + AUTHORITY_LIFETIME).certificates
+    assert (first.what, first.expires.date()) == ("the nodes' certificates", (now + LIFETIME).date())
+    assert second.what == "the listeners' CA"

@@ -14,8 +14,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from sluice.api.certificates import Subject
+from sluice.api.certificates import FirstExpiry, Subject
+from sluice.api.cluster import MessagingClusterStatus
 from sluice.engine.cluster.keys.broker_certificate_secrets import OWN
+from sluice.engine.cluster.keys.company_listener_certificates import PresentedCertificates
 from sluice.engine.cluster.keys.node_certificate_modes import node_keys
 from sluice.engine.cluster.step_values import KeysView
 from sluice.engine.runtime.errors import UserError
@@ -23,8 +25,9 @@ from sluice.kafka.tls_handshake import shake_hands
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode_secret, encode_secret_data
+from sluice.plan.browse.cluster_view import summarise_cluster
 from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.keys.rotations import describe_ignored_requests
+from sluice.plan.cluster.keys.rotations import CertificateLife, describe_ignored_requests
 from tests.unit.engine.cluster.clusters import load_objects
 from tests.unit.engine.cluster.played_nodes import CLUSTER, ReloadingNodes, edit_secret, read_secret
 from tests.unit.engine.world import NOW, KilledError, World
@@ -363,3 +366,27 @@ async def test_a_secret_of_somebody_else_does_not_make_a_cluster_without_spec_ke
     assert not node_keys(
         world.context, objects, ClusterIdentity("id", {}, {}, "", "4.4.0", "4.4.0"), shake_hands
     ).reloads
+
+
+async def test_a_provided_certificate_is_listed_if_it_expires_before_those_that_sluice_issues(world: World) -> None:
+    nodes = await running(world)
+
+    def list_shown(first: FirstExpiry | None) -> list[str]:
+        status = MessagingClusterStatus(keys=nodes.status, first_expiry=first).manifest()
+        body = {"kind": "MessagingCluster", "metadata": {"namespace": "ns", "name": "demo"}, "status": status}
+        return [one.what for one in summarise_cluster(body, world.now).certificates]
+
+    assert nodes.view.first_expiry.expires <= nodes.status.certificates.expires
+    assert list_shown(nodes.view.first_expiry) == list_shown(None)
+
+    keys = node_keys(
+        world.context,
+        await load_objects(world, nodes.cluster),
+        ClusterIdentity("id", {}, {}, "", "4.4.0", "4.4.0"),
+        nodes.shake_hands,
+    )
+    await keys.ensure_authorities()
+    keys._presented = PresentedCertificates(
+        lives={"shop-tls": CertificateLife(world.now, world.now + timedelta(days=2))}
+    )
+    assert list_shown(keys.view().first_expiry)[0] == "the listener's certificate from Secret shop-tls"

@@ -142,7 +142,7 @@ async def test_without_the_right_to_read_volumes_their_zones_are_asked_for_and_n
     bind_volume(world, first.desired.nodes[0], ZONE, "b")
     forbid_machines(world)
     refused = await apply_pools(world, make_pool(1, "abc"))
-    assert "kubectl annotate pvc data-demo-n-0 sluice.dev/zone=ZONE" in list_refusals(refused)[0]
+    assert "--field-manager=sluice-cli pvc data-demo-n-0 sluice.dev/zone=ZONE" in list_refusals(refused)[0]
     assert read_revisions(refused) == read_revisions(first)
     world.kubernetes.merge(CLAIM, "ns", "data-demo-n-0", {"metadata": {"annotations": {labels.ZONE_ANNOTATION: "b"}}})
     assert list_zones(await apply_pools(world, make_pool(1, "abc"))) == "b"

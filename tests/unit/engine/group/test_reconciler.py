@@ -351,7 +351,7 @@ async def test_a_stuck_group_is_offered_the_record_behind_markers_and_a_large_ab
         end(transaction)
     key = await stall(world, 1)
     assert world.message(key, "Stuck").endswith(
-        "To skip the record at a/0:33, run kubectl sluice group rewind g --topic a:0 --to 34 -n ns"
+        "To skip the record at a/0:33, run kubectl sluice group rewind g --topic a:0 --to 34 --only-forward -n ns"
     )
 
 

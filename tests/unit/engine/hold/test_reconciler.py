@@ -204,7 +204,7 @@ async def test_what_somebody_changed_is_put_back_and_told(world: World) -> None:
     assert (policy(world), world.acls) == ("", RULES)
     [(_, reason, message)] = world.events
     assert reason == "HoldBroken"
-    assert "Kafka may have deleted records" in message
+    assert "records may be lost" in message
 
 
 async def test_a_held_topic_that_was_made_anew_is_a_broken_hold(world: World) -> None:

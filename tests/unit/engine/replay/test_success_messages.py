@@ -7,6 +7,8 @@ from typing import Any, Final
 
 import pytest
 
+from sluice.plan.offset_ranges import OffsetRanges
+from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.status_messages import describe_outcome
 from tests.unit.engine.replay.loss_words import LOSS, find_losses
@@ -30,8 +32,9 @@ async def complete(world: World, spec: dict[str, Any], **counts: int) -> None:
     await world.job.reconcile(3)
     world.traces.at(100, 100, 100)
     positions = world.traces.positions
+    handled = HandledOffsets(100, OffsetRanges.between(counts.get("filtered", 0), 100))
     for place, position in positions.items():
-        positions[place] = replace(position, counts=Counts(records=90, **counts))
+        positions[place] = replace(position, counts=Counts(records=90, **counts), handled=handled)
     await world.job.reconcile_until("Completed")
 
 

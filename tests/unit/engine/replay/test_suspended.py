@@ -50,7 +50,8 @@ async def test_a_suspended_replay_has_its_workers_stopped_and_says_how_far_it_is
     }
     assert message(world) == (
         "the replay is suspended; it has processed 180 of 300 offsets and written 180 records. To continue, run "
-        "kubectl sluice replay resume job -n ns (or set the annotation sluice.dev/resume)"
+        "kubectl sluice replay resume job -n ns (or set the annotation sluice.dev/resume with "
+        "kubectl annotate --field-manager=sluice-cli)"
     )
     assert world.job.secret() is not None
     assert world.job.finalizers == ["sluice.dev/replayjob"]
@@ -228,7 +229,8 @@ async def test_a_cancelled_replay_leaves_nothing_behind_and_says_how_far_it_came
     assert message(world) == (
         "the replay was cancelled at 2026-11-24T00:00:00Z; it has processed 180 of 300 offsets and written 180 "
         "records. Applying the same spec again won't restart the replay. To copy the whole range again, delete this "
-        "ReplayJob and apply it with another spec.runId"
+        "ReplayJob and apply it with another spec.runId. The target then receives the records that were already "
+        "copied a second time"
     )
     assert world.job.status["progress"]["positions"] == [60, 60, 60]
     assert world.traces.did[-4:] == [

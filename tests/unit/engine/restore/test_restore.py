@@ -351,8 +351,8 @@ async def test_it_waits_for_approvals_which_the_audit_log_gets(world):
 
     plan = (await advance(world, 2))["planHash"]
     assert (
-        f"kubectl sluice restore approve demo -n kafka (or set the annotation sluice.dev/approve: {plan})"
-        in world.message(CLUSTER)
+        f"kubectl sluice restore approve demo -n kafka (or set the annotation sluice.dev/approve: {plan} with "
+        "kubectl annotate --field-manager=sluice-cli)" in world.message(CLUSTER)
     )
     for user, named in (("ann", plan), ("bob", "another")):
         approve(user, named)

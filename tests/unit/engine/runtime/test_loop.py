@@ -12,7 +12,7 @@ import pytest
 from sluice.api.objects import Key, parse
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import NotLeaderError, UserError, WaitingError
-from sluice.engine.runtime.loop import FAILURES_UNTIL_REPORT, ReconcileLoop, refusal_retry_delay
+from sluice.engine.runtime.loop import FAILURES_UNTIL_REPORT, ReconcileLoop, list_info_labels, refusal_retry_delay
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from tests.simulation.kubernetes import ApiError
@@ -254,6 +254,39 @@ async def test_metrics_tell_whether_an_object_is_ready_and_why_not(world: World,
     await drain(loop, "a")
     assert value("sluice_object_ready", labels | {"reason": "Ready"}) == 1
     assert value("sluice_object_ready", labels | {"reason": "TooFewBrokers"}) is None
+
+
+async def test_a_metric_identifies_the_cluster_of_an_object_until_the_object_is_gone(
+    world: World, loop: ReconcileLoop
+) -> None:
+    def clusters() -> list[tuple[str, str]]:
+        (family,) = world.context.metrics.object_info.collect()
+        return [(one.labels.get("cluster_namespace", ""), one.labels["cluster"]) for one in family.samples]
+
+    for reference, labels in (({"namespace": "ns"}, ("", "main")), ({"namespace": "kafka"}, ("kafka", "main"))):
+        body = topic("a")
+        body["spec"]["clusterRef"] = {"name": "main", **reference}
+        world.store(body)
+        await drain(loop, "a")
+        assert clusters() == [labels]
+
+    world.context.index.remove(topic_key("a"), "uid-a")
+    await drain(loop, "a")
+    assert clusters() == []
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "labels"),
+    [
+        ("MessagingCluster", {"spec": {}}, ("a", "", "", "")),
+        ("ConsumerGroup", {"status": {"groupId": "Billing.v2"}}, ("main", "", "Billing.v2", "")),
+        ("ReplayJob", {"spec": {"clusterRef": {"name": "main"}, "dryRun": True}}, ("main", "", "", "true")),
+        ("ReplayJob", {"spec": {"clusterRef": {"name": "main"}, "dryRun": False}}, ("main", "", "", "")),
+    ],
+)
+def test_alerts_can_look_up_the_id_of_a_group_and_whether_a_replay_is_a_dry_run(kind, fields, labels) -> None:
+    body = {"metadata": {"namespace": "ns", "name": "a"}, "spec": {"clusterRef": {"name": "main"}}} | fields
+    assert list_info_labels(Key(kind, "ns", "a"), body) == (kind, "ns", "a", *labels)
 
 
 @pytest.mark.parametrize("state", ["ready", "paused", "failing"])

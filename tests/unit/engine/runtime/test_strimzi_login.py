@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 
-from sluice.engine.runtime.kafka_clients import with_strimzi_login
+from sluice.kafka.secret_login import with_strimzi_login
 
 
 def encoded(values: dict[str, str]) -> dict[str, str]:

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
 
 import pytest
 
 from sluice.api.deleted_topic import BEFORE_WINDOW
 from sluice.api.objects import Key
 from sluice.engine.runtime.holds import own_settings_in
-from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.reconciler import Outcome
-from tests.unit.engine.window.backups import WEEK, from_backup
+from tests.unit.engine.window.backups import WEEK, back_up, from_backup
 from tests.unit.engine.window.holds import hold, release
 from tests.unit.engine.window.windows import (
     DAY,
@@ -26,7 +24,6 @@ from tests.unit.engine.window.windows import (
     put_used_topic,
     read_config,
     read_retention_days,
-    restart_and_relist,
     restore_topic,
     settle_all,
 )
@@ -34,19 +31,6 @@ from tests.unit.engine.world import CLUSTER, World
 
 COMPACT = {"cleanup.policy": "compact"}
 UNKNOWN = "has a hold's ACL in Kafka (Deny Delete for User:*), although no RetentionHold lists the topic"
-
-
-def back_up(world: World) -> Callable[[], None]:
-    """Take a backup of etcd; the function restores it."""
-    snapshot = world.kubernetes.snapshot()
-
-    def restore() -> None:
-        world.kubernetes.restore(snapshot)
-        world.context.index = world.context.clusters._index = Index()
-        world.relist("MessagingCluster")
-        restart_and_relist(world)
-
-    return restore
 
 
 async def lose_a_hold(world: World) -> None:

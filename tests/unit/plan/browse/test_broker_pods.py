@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from sluice.manifests import names
-from sluice.plan.browse.broker_pods import find_broker_pods, parse_inside_listener
+from sluice.plan.browse.broker_pods import find_broker_pods, is_address_of, parse_inside_listener
 
 CLUSTER = {
     "spec": {
@@ -37,3 +37,14 @@ def test_an_outside_address_leads_to_its_listeners_port_in_brokers_and_ready_one
 def test_an_address_of_no_listener_is_refused_with_those_that_there_are() -> None:
     with pytest.raises(LookupError, match=r"set bootstrap\.servers to kafka\.example\.com:31000"):
         find_broker_pods(CLUSTER, ["other.example.com:9092"])
+
+
+def test_strimzis_address_belongs_to_a_cluster_of_the_same_name_only_once_the_name_has_moved() -> None:
+    strimzis = ["demo-kafka-bootstrap.shop.svc:9093"]
+    spec = CLUSTER["spec"] | {"bootstrapServices": [{"name": "demo-kafka-bootstrap"}]}
+    cluster = {"metadata": {"name": "demo"}, "spec": spec}
+    assert is_address_of(cluster, ["demo-tls-bootstrap.shop.svc:9093"])
+    assert not is_address_of(cluster, strimzis)
+    assert not is_address_of(cluster | {"spec": {"external": {}}}, strimzis)
+    moved = {"conditions": [{"type": "BootstrapServicesReady", "status": "True"}]}
+    assert is_address_of(cluster | {"status": moved}, strimzis)

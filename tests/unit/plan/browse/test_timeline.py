@@ -5,6 +5,9 @@ from __future__ import annotations
 import random
 from typing import Any
 
+import pytest
+
+from sluice.plan.browse.replay_outcomes import ReplayRun
 from sluice.plan.browse.timeline import (
     DAY_MS,
     LAST_MS,
@@ -27,6 +30,7 @@ HOURLY = PartitionCurve([(100 * hour, hour * HOUR) for hour in range(1, 10)], 10
 """Offsets 100 to 999, a hundred an hour."""
 PLACER = MarkPlacer("orders", "id", {0: HOURLY, 1: HOURLY}, EDGES)
 PLAN = {"plannedAt": "2026-01-01T00:00:00Z", "sourceTopicId": "id", "targetTopicId": "other"}
+DONE = ReplayRun("Completed", {"records": 5})
 
 
 def spans(marks: Any) -> list[tuple[Any, ...]]:
@@ -94,14 +98,14 @@ def test_a_group_is_marked_at_the_partitions_in_which_records_wait() -> None:
 def test_a_replay_whose_records_are_deleted_is_not_drawn_on_those_that_are_left() -> None:
     placer = MarkPlacer("orders", "id", {0: HOURLY}, range(0, 11 * HOUR, HOUR))
     plan = {**PLAN, "partitions": [{"partition": 0, "start": 0, "end": 100}]}
-    assert spans(placer.mark_copy("r", "Completed", plan, None)) == [("replay", "before")]
+    assert spans(placer.mark_copy("r", DONE, plan, None)) == [("replay", "before")]
 
 
 def test_a_mark_covers_all_records_of_its_range_although_their_times_are_out_of_order() -> None:
     jumbled = PartitionCurve([(offset, hour * HOUR) for offset, hour in enumerate((5, 3, 7, 6, 2))], 5)
     placer = MarkPlacer("orders", "id", {0: jumbled}, EDGES)
     plan = {**PLAN, "partitions": [{"partition": 0, "start": 0, "end": 4}]}
-    assert spans(placer.mark_copy("r", "Completed", plan, None)) == [("replay", (3, 7))]
+    assert spans(placer.mark_copy("r", DONE, plan, None)) == [("replay", (3, 7))]
     assert spans(placer.mark_rewind("r", "Completed", "g", [(0, 3, 0)])) == [("rewind", (3, 7))]
 
 
@@ -112,7 +116,92 @@ def test_a_replay_of_several_topics_is_marked_by_its_range_in_this_one() -> None
         {"topic": "other", "partition": 1, "start": 100, "end": 900},
     ]
     plan = {**PLAN, "sourceTopicId": "", "topics": topics, "partitions": parts}
-    assert spans(PLACER.mark_copy("r", "Running", plan, None)) == [("replay", (3, 4)), ("write", "after")]
+    assert spans(PLACER.mark_copy("r", DONE, plan, None)) == [("replay", (3, 4)), ("write", "after")]
+
+
+COPY = {**PLAN, "partitions": [{"partition": 0, "start": 300, "end": 500}]}
+REDRIVE = {**COPY, "targetTopicId": "", "destinations": [{"targetId": "other"}]}
+DISMISSAL = {**REDRIVE, "destinations": [], "offsets": 9}
+TWELVE = {"progress": {"records": 12}}
+
+
+def list_outcomes(marks: Any) -> list[tuple[str, str]]:
+    return [(mark.as_json()["effect"], mark.as_json()["summary"]) for mark in marks]
+
+
+def make_job(plan: Any, phase: str, status: Any) -> dict[str, Any]:
+    return {
+        "metadata": {"namespace": "shop", "name": "r"},
+        "spec": {},
+        "status": {"phase": phase, "plan": plan, **status},
+    }
+
+
+@pytest.mark.parametrize(
+    ("plan", "phase", "status", "effect", "summary"),
+    [
+        (REDRIVE, "AwaitingApproval", {}, "Waiting", "Redrive has written no records yet"),
+        (REDRIVE, "Running", TWELVE, "Written", "Redrive has written 12 records so far"),
+        (REDRIVE, "Completed", TWELVE, "Written", "Redrive wrote 12 records"),
+        (COPY, "Cancelled", TWELVE, "Written", "Copy wrote 12 records"),
+        (COPY, "Completed", {"progress": {"records": 0}}, "Nothing", "Copy wrote no records"),
+        (COPY, "Refused", {}, "Nothing", "Copy wrote no records"),
+        (COPY, "Failed", {"startTime": PLAN["plannedAt"]}, "Unknown", "Copy may have written records"),
+        (DISMISSAL, "AwaitingApproval", {}, "Waiting", "Dismissal has given up nothing yet"),
+        (DISMISSAL, "Completed", {}, "Dismissed", "Dismissal gave up at most 9 dead letters"),
+        (DISMISSAL | {"offsets": 0}, "Completed", {}, "Nothing", "Dismissal gave up nothing"),
+        (DISMISSAL, "Cancelled", {}, "Nothing", "Dismissal gave up nothing"),
+    ],
+)
+def test_a_replay_that_has_written_differs_from_one_that_waits_and_from_a_dismissal(
+    plan, phase, status, effect, summary
+):
+    job = make_job(plan, phase, status)
+    (mark,) = PLACER.mark_job(job)
+    assert list_outcomes([mark]) == [(effect, summary)]
+    assert mark.detail.startswith(f"{phase}, {summary}")
+    in_target = MarkPlacer("target", "other", {0: HOURLY}, EDGES).mark_job(job)
+    assert list_outcomes(in_target) == ([] if plan.get("destinations") == [] else [(effect, summary)])
+
+
+@pytest.mark.parametrize(
+    ("fields", "effect"),
+    [
+        ({"state": "planned"}, "Waiting"),
+        ({"state": "started"}, "Unknown"),
+        ({"state": "cancelled"}, "Unknown"),
+        ({"state": "cancelled", "positions": [300]}, "Nothing"),
+        ({"state": "completed", "records": 3}, "Written"),
+        ({"state": "completed", "restored": True}, "Unknown"),
+    ],
+)
+def test_a_ledger_entry_without_counts_isnt_taken_for_a_replay_that_wrote_nothing(fields, effect):
+    entry = {"plan": COPY, "at": PLAN["plannedAt"], "records": 0, **fields}
+    assert [one for one, _ in list_outcomes(PLACER.mark_entry("x:shop/r/v1/h", entry))] == [effect]
+
+
+def test_a_target_doesnt_claim_the_records_that_went_to_other_topics():
+    plan = {**REDRIVE, "destinations": [{"targetId": "a"}, {"targetId": "b"}], "deadLetterTopicId": "invalid"}
+    job = make_job(plan, "Completed", {"progress": {"records": 12, "invalid": 1}})
+    for topic_id, summary in (
+        ("a", "Redrive wrote 12 records in all targets"),
+        ("invalid", "Redrive wrote 1 invalid record"),
+    ):
+        assert list_outcomes(MarkPlacer("t", topic_id, {0: HOURLY}, EDGES).mark_job(job)) == [("Written", summary)]
+
+
+@pytest.mark.parametrize(
+    ("state", "effect"),
+    [
+        ("AwaitingApproval", "Waiting"),
+        ("Planned", "Unknown"),
+        ("Completed", "Moved"),
+        ("Cancelled", "Nothing"),
+        ("Undone", "Nothing"),
+    ],
+)
+def test_only_a_completed_rewind_has_moved_its_group(state, effect):
+    assert [one for one, _ in list_outcomes(PLACER.mark_rewind("r", state, "g", [(0, 700, 300)]))] == [effect]
 
 
 def test_a_dry_run_has_no_mark_and_a_rewind_spans_its_moves() -> None:

@@ -137,9 +137,9 @@ def test_the_status_command_shows_encryption_and_login(fields, words):
     assert describe_listener(ListenerStatus(name="a", bootstrap_servers="host:1", **fields)) == f"a: host:1{words}"
 
 
-def review(listeners, old_listeners=None, *, dry_run=False, spec=None, **view):
+def review(listeners, old_listeners=None, *, dry_run=False, spec=None, old_spec=None, **view):
     body = make_cluster_body(listeners=listeners, keys={}, **spec or {})
-    old = old_listeners and make_cluster_body(listeners=old_listeners, keys={})
+    old = old_listeners and make_cluster_body(listeners=old_listeners, keys={}, **old_spec or {})
     verdict = review_spec(body, old, ClusterView(**view), datetime.now(UTC), dry_run=dry_run)
     return list(verdict.refusals), [warning for warning in verdict.warnings if "listener" in warning]
 
@@ -166,6 +166,49 @@ def test_a_new_open_listener_gets_a_warning_unless_its_peers_are_limited():
     assert "anyone who can reach listener plain has the access of User legacy" in warning
     assert review([TLS, PLAIN | PEERS]) == review([TLS, PLAIN], spec={"networkPolicy": PEERS}) == ([], [])
     assert review([TLS, PLAIN, PASSWORD], [TLS, PLAIN]) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("policy", "advice"),
+    [
+        ({}, "set the listener's clientPeers"),
+        ({"enabled": False}, "remove networkPolicy.enabled: false"),
+        ({"enabled": False, **PEERS}, "remove networkPolicy.enabled: false"),
+        ({"clientPeers": [{"podSelector": {}}, {"namespaceSelector": {}}]}, "networkPolicy.clientPeers match all"),
+        ({"clientPeers": [{"namespaceSelector": {}, "podSelector": {}}]}, "networkPolicy.clientPeers match all"),
+        ({"clientPeers": [{"ipBlock": {"cidr": "::/0"}}]}, "networkPolicy.clientPeers match all"),
+    ],
+)
+def test_a_network_policy_that_lets_everybody_reach_an_open_listener_gets_a_warning_once(policy, advice):
+    exposed = {"networkPolicy": policy}
+    created = review([TLS, PLAIN], spec=exposed)
+    refusals, (warning,) = review([TLS, PLAIN], [TLS, PLAIN], spec=exposed, old_spec={"networkPolicy": PEERS})
+    assert created == (refusals, [warning]) == ([], [warning])
+    assert warning.startswith("anyone who can reach listener plain has the access of User legacy")
+    assert advice in warning
+    assert review([TLS, PLAIN], [TLS, PLAIN], spec=exposed, old_spec=exposed) == ([], [])
+    assert review([TLS], [TLS], spec=exposed, old_spec={"networkPolicy": PEERS}) == ([], [])
+
+
+def test_a_listeners_own_peers_decide_whether_everybody_can_reach_it():
+    limited = [TLS, PLAIN | PEERS]
+    assert review(limited, limited, old_spec={"networkPolicy": PEERS}) == ([], [])
+    everybody = {"clientPeers": [{"ipBlock": {"cidr": "0.0.0.0/0"}}]}
+    _, (warning,) = review([TLS, PLAIN | everybody], limited, spec={"networkPolicy": PEERS})
+    assert "narrow the listener's clientPeers" in warning
+
+
+@pytest.mark.parametrize(
+    "peer",
+    [
+        {"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "shop"}}},
+        {"namespaceSelector": {"matchExpressions": [{"key": "team", "operator": "Exists"}]}},
+        {"ipBlock": {"cidr": "10.0.0.0/20"}},
+        {"ipBlock": {"cidr": "0.0.0.0/0", "except": ["10.0.0.0/8"]}},
+    ],
+)
+def test_peers_that_leave_somebody_out_get_no_warning(peer):
+    assert review([TLS, PLAIN | {"clientPeers": [peer]}]) == ([], [])
 
 
 def test_an_open_listener_gets_warnings_of_a_user_with_credentials_and_of_a_pinned_image():

@@ -154,9 +154,9 @@ def test_a_group_that_gives_no_source_says_why(group: dict[str, Any], reason: Re
 
 
 def test_deleted_dead_letters_are_lost_unless_a_redrive_has_read_them():
-    assert count_deleted_unread({0: 0}, {0: 10}, {0: 10}) == 0
-    assert count_deleted_unread({0: 0}, {0: 4}, {0: 10}) == 6
-    assert count_deleted_unread({0: 10}, {}, {0: 10, 1: 3}) == 3
+    assert count_deleted_unread({0: 0}, {0: 10}, {}, {0: 10}) == 0
+    assert count_deleted_unread({0: 0}, {0: 4}, {}, {0: 10}) == 6
+    assert count_deleted_unread({0: 10}, {}, {}, {0: 10, 1: 3}) == 3
 
 
 def test_exceeded_limits_are_recalled_from_the_status_and_from_the_message_of_an_earlier_release() -> None:

@@ -73,7 +73,15 @@ def test_what_a_topic_cant_declare_stays_in_kafka_and_is_named() -> None:
     assert found.manifests[0]["spec"]["config"] == {"retention.ms": "1"}
     assert "replicas" not in found.manifests[1]["spec"]
     assert len(found.notes) == 4
-    assert found.skipped == ["Topic __internal: reserved for Kafka or Sluice"]
+    assert found.undeclared == ["topic __internal: a Topic can't manage a topic whose name starts with __"]
+
+
+def test_only_internal_topics_and_those_of_sluice_are_said_to_need_no_object() -> None:
+    found = made(
+        topics={name: topic() for name in ("__amazon_msk_canary", "__debezium-heartbeat.shop", "sluice-audit")}
+    )
+    assert [line.partition(":")[0] for line in found.skipped] == ["Topic __amazon_msk_canary", "Topic sluice-audit"]
+    assert [line.partition(":")[0] for line in found.undeclared] == ["topic __debezium-heartbeat.shop"]
 
 
 def test_a_user_keeps_password_acls_and_quotas() -> None:
@@ -160,7 +168,7 @@ def test_a_group_commits_nothing() -> None:
     found = made(topics={"orders": topic()}, groups=groups)
     spec = found.manifests[1]["spec"]
     assert (spec["groupId"], spec["topics"], spec["startPosition"]) == ("My readers", ["orders"], {"from": "Client"})
-    assert found.undeclared == ["group new: it has no committed offsets"]
+    assert found.undeclared == ["group new: it has no committed offsets in existing topics"]
 
 
 def test_what_an_object_declares_already_isnt_written_again() -> None:

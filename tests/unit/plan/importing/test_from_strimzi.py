@@ -97,7 +97,11 @@ def test_what_cant_be_read_is_named() -> None:
 def test_what_the_api_server_would_refuse_is_left_out_and_named() -> None:
     own = converted("KafkaTopic", {"topicName": "__consumer_offsets", "partitions": 50})
     assert not own.manifests
-    assert own.skipped == ["KafkaTopic shop: reserved for Kafka or Sluice"]
+    assert own.skipped == ["KafkaTopic shop: topic __consumer_offsets is an internal topic"]
+    assert converted("KafkaTopic", {"topicName": "__strimzi_store_topic"}).is_complete
+    heartbeat = converted("KafkaTopic", {"topicName": "__debezium-heartbeat.shop"})
+    assert (heartbeat.manifests, heartbeat.skipped) == ([], [])
+    assert "topic __debezium-heartbeat.shop gets no Topic" in heartbeat.left_out[0]
 
     config = {"min.insync.replicas": 2, "unclean.leader.election.enable": True, "retention.ms": 1}
     topic = converted("KafkaTopic", {"replicas": 1, "config": config})

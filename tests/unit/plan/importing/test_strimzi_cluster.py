@@ -142,11 +142,82 @@ def test_a_listener_that_cannot_be_written_is_reported_first(change: dict[str, A
 
 
 def test_without_an_authorizer_everybody_may_do_everything_but_change_the_cluster() -> None:
-    result = convert(build_kafka(), build_pool(), build_user("desk", "scram-sha-512", authorization=READING))
+    result = convert(build_kafka(), build_pool(), build_user("desk", "scram-sha-512"))
     assert list_allowed(find_spec(result, "desk")) == EVERYTHING
     assert list_allowed(find_spec(result, "anonymous-main")) == EVERYTHING
     assert {acl["name"] for acl in find_spec(result, "desk")["acls"] if "permission" in acl} == {"sluice-"}
-    assert has_line(result.left_out, "KafkaUser desk: spec.authorization")
+    assert has_line(result.notes, "KafkaUser desk", "don't start with sluice-")
+    assert has_line(result.notes, "User anonymous-main", "don't start with sluice-", "__consumer_offsets")
+    assert result.is_complete
+
+
+def test_without_an_authorizer_users_with_acls_get_only_those_and_are_all_reported_as_rejected() -> None:
+    readers = [build_user(f"desk{number}", "scram-sha-512", authorization=READING) for number in range(7)]
+    empty = build_user("van", "tls", authorization=SIMPLE)
+    result = convert(build_kafka(), build_pool(), *readers, empty, build_user("boss", "tls"))
+    assert find_spec(result, "desk0")["acls"] == [{"resource": "Topic", "name": "loans", "operations": ["Read"]}]
+    assert "acls" not in find_spec(result, "van")
+    (line,) = result.rejections
+    assert has_line([line], "KafkaUser desk6, KafkaUser van: Strimzi rejects", "Secret may be missing")
+    assert "boss" not in line
+    assert not has_line(result.notes, "desk0", "everything")
+
+
+def test_a_super_user_keeps_all_rights_although_its_kafkauser_has_acls() -> None:
+    kafka = build_kafka(authorization=SIMPLE | {"superUsers": ["CN=boss"]})
+    result = convert(kafka, build_pool(), build_user("boss", "tls", authorization=READING))
+    assert list_allowed(find_spec(result, "boss")) == EVERYTHING
+    assert has_line(result.left_out, "KafkaUser boss: spec.authorization", "super user")
+    assert not result.rejections
+
+
+def test_an_annotation_that_strimzi_reads_only_on_topics_does_not_pause_a_user() -> None:
+    unmanaged = {"annotations": {"strimzi.io/managed": "false"}}
+    topic, user = (
+        build_object("KafkaTopic", "loans", {}, **unmanaged),
+        build_object("KafkaUser", "van", {}, **unmanaged),
+    )
+    result = convert(build_kafka(), build_pool(), topic, user)
+    assert [body["metadata"]["name"] for body in result.manifests if "annotations" in body["metadata"]] == ["loans"]
+
+
+@pytest.mark.parametrize(
+    ("resources", "options", "heap"),
+    [
+        ({}, {}, "1g"),
+        ({"requests": {"memory": "1Gi"}, "limits": {"cpu": 2}}, {}, "1g"),
+        ({"requests": {"memory": "3Gi"}}, {}, "1536m"),
+        ({"requests": {"memory": "32Gi"}}, {}, "5g"),
+        ({}, {"-Xms": "8G"}, "8g"),
+        ({"limits": {"memory": "8Gi"}}, {"-Xms": "6g"}, "6g"),
+        ({"limits": {"memory": "32Gi"}}, {"-Xms": "8g"}, "8g"),
+        ({"limits": {"memory": "8Gi"}}, {"-XX": {"MaxRAMPercentage": "75.0", "InitialRAMPercentage": 10}}, "6g"),
+    ],
+)
+def test_a_heap_that_sluices_default_would_shrink_is_written_and_reported(
+    resources: dict[str, Any], options: dict[str, Any], heap: str
+) -> None:
+    result = convert(build_kafka(), build_pool(resources=resources, jvmOptions=options))
+    assert find_spec(result)["nodePools"][0]["jvm"] == {"heap": heap}
+    assert has_line(result.notes, f"pool mixed: jvm.heap is {heap},")
+    assert result.is_complete
+
+
+@pytest.mark.parametrize(
+    ("pool", "jvm"),
+    [
+        ({"resources": {"limits": {"memory": "4Gi"}}, "jvmOptions": {"-Xms": "1g"}}, None),
+        ({"jvmOptions": {"-Xms": "128m", "-Xmx": "256m"}}, {"heap": "256m"}),
+    ],
+)
+def test_a_memory_limit_or_xmx_decides_the_heap_and_xms_and_probes_are_ignored(pool: dict[str, Any], jvm: Any) -> None:
+    probe = {"initialDelaySeconds": 15}
+    result = convert(build_kafka(livenessProbe=probe, readinessProbe=probe), build_pool(**pool))
+    assert find_spec(result)["nodePools"][0].get("jvm") == jvm
+    assert not has_line(result.notes, "jvm.heap")
+    assert has_line(result.ignored, "spec.jvmOptions.-Xms")
+    assert has_line(result.ignored, "spec.kafka.livenessProbe, spec.kafka.readinessProbe")
+    assert result.is_complete
 
 
 def test_with_an_authorizer_only_super_users_may_do_everything() -> None:
@@ -228,7 +299,7 @@ def test_a_topic_with_sluices_prefix_is_reported_first_and_one_of_kafkas_is_skip
     offsets = build_object("KafkaTopic", "offsets", {"topicName": "__consumer_offsets"})
     result = convert(build_kafka(), build_pool(), gates, offsets)
     assert has_line(result.stops, "KafkaTopic gates: topic sluice-gates", "another name")
-    assert result.skipped == ["KafkaTopic offsets: reserved for Kafka or Sluice"]
+    assert result.skipped == ["KafkaTopic offsets: topic __consumer_offsets is an internal topic"]
     assert not any(body["kind"] == "Topic" for body in result.manifests)
 
 
@@ -301,7 +372,13 @@ def test_controllers_take_the_place_of_zookeeper_and_their_number_is_odd() -> No
     zookeeper = {"replicas": 2, "storage": {"type": "ephemeral"}, "jvmOptions": {"-Xmx": "512m", "-Xms": "512m"}}
     result = convert(build_kafka(beside={"zookeeper": zookeeper}, replicas=4, storage=DISK | {"class": "ssd"}))
     assert find_spec(result)["nodePools"] == [
-        {"name": "brokers", "roles": ["broker"], "replicas": 4, "storage": {"size": "40Gi", "storageClassName": "ssd"}},
+        {
+            "name": "brokers",
+            "roles": ["broker"],
+            "replicas": 4,
+            "storage": {"size": "40Gi", "storageClassName": "ssd"},
+            "jvm": {"heap": "1g"},
+        },
         {
             "name": "controllers",
             "roles": ["controller"],
@@ -407,6 +484,7 @@ def test_other_objects_are_named() -> None:
         {"kind": "Template", "metadata": {"name": "bundle"}, "objects": [build_user("desk", "tls")]},
         build_object("KafkaTopic", "lost", {}, of="libary"),
         {"kind": "ConfigMap", "metadata": {"name": "rules"}},
+        *({"kind": "Role", "metadata": {"name": name}} for name in "abcd"),
     ]
     result = convert({"kind": "List", "items": [build_kafka(), build_pool(), *others]})
     assert [line.partition(":")[0] for line in result.left_out] == [
@@ -415,7 +493,7 @@ def test_other_objects_are_named() -> None:
         "Template bundle",
         "KafkaTopic lost",
     ]
-    assert "other kinds: ConfigMap rules" in result.ignored
+    assert "other kinds: ConfigMap rules, Role a, Role b and 2 more" in result.ignored
 
 
 def test_one_of_several_clusters_is_chosen_with_its_own_pools() -> None:
@@ -493,6 +571,9 @@ def test_a_name_that_collides_with_strimzis_objects_is_refused(name: str) -> Non
         ([build_kafka(), build_pool(replicas="many")], "KafkaNodePool mixed: spec.replicas is many"),
         ([build_kafka(), build_pool(storage=DISK | {"size": "${SIZE}"})], "Render it first"),
         ([build_kafka(), build_pool(storage=DISK | {"size": "4 GB"})], "set a quantity"),
+        ([build_kafka(), build_pool(resources={"requests": {"memory": "4 GB"}})], "requests.memory is 4 GB"),
+        ([build_kafka(), build_pool(jvmOptions={"-Xms": "2Gi"})], "-Xms is 2Gi: set a size"),
+        ([build_kafka(), build_pool(jvmOptions={"-XX": {"MaxRAMPercentage": "75%"}})], "set a percentage"),
         ([build_kafka(listeners=[PLAIN | {"tls": "maybe"}]), build_pool()], "set true or false"),
         ([build_kafka(listeners=[MUTUAL | {"authentication": {"typ": "tls"}}]), build_pool()], "type is missing"),
         ([build_kafka(authorization={"superUsers": ["a"]}), build_pool()], "authorization.type is missing"),

@@ -114,7 +114,8 @@ def test_who_approves_twice_counts_once_and_keeps_the_first_time() -> None:
 def test_what_waits_says_for_whom_and_how() -> None:
     assert ruling(after(("bob", "aaa")), needed=2).waits == (
         "plan aaa needs 2 approvals from someone other than ann, and has 1 (bob) so far. To approve it, run kubectl "
-        "sluice replay approve job (or set the annotation sluice.dev/approve: aaa)"
+        "sluice replay approve job (or set the annotation sluice.dev/approve: aaa with "
+        "kubectl annotate --field-manager=sluice-cli)"
     )
     assert "3 approvals from different people (the requester is unknown), and has none" in str(
         ruling({}, needed=2).waits

@@ -104,12 +104,11 @@ def test_of_several_topics_those_that_had_nothing_in_the_range_are_named() -> No
     )
 
 
-def test_an_end_that_rests_on_a_sample_is_mentioned_with_the_way_to_check_it() -> None:
+def test_an_end_that_rests_on_a_sample_is_mentioned_briefly() -> None:
     told = describe_outcome("again", plan(unread_from=10, to_time="2013-03-01T00:00:00Z"), progress(5))
     assert told == (
-        "the replay succeeded: 5 records were copied to again, each exactly once; Sluice also sampled the records after"
-        " the range, starting at offset 10 of partition 0, and found no late arrivals"
-        " (to check all of them, set spec.source.range.readToEnd)"
+        "the replay succeeded: 5 records were copied to again, each exactly once; a sample from offset 10 of"
+        " partition 0 onward had no late records"
     )
 
 

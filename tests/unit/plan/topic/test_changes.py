@@ -100,7 +100,7 @@ def test_a_confirmation_that_names_the_number_is_not_for_a_later_typo() -> None:
     typo = plan(spec(partitions=60, allowPartitions=6), found)
     assert typo.partitions is None
     assert typo.problem is not None
-    assert "To accept that, set spec.allowPartitions: 60" in typo.problem.message
+    assert "accept the risks with spec.allowPartitions: 60" in typo.problem.message
 
 
 def test_partitions_are_never_removed_and_the_rest_is_done_all_the_same() -> None:

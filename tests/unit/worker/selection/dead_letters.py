@@ -5,7 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sluice.api.choices import DeadLetterFormat
-from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes
+from sluice.kafka.records.headers import read_headers
+from sluice.kafka.records.records import varint
+from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes, read_origin
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import RecordRules, RedriveRoute, RedriveRules, ValueRule
 from sluice.worker.selection.redrive_routing import RedriveRouting
@@ -50,3 +52,11 @@ def redriven(log: list[SourceBatch], rules: RedriveRules = RULES, values: ValueR
         10**6, None, None, LIMIT, "dlq-0", replace(MARKS, values=values), "dlq/0", routing=by
     )
     return list(selection.output_batches(memoryview(bytearray(log_bytes(log))), 0, ()))
+
+
+def read(format_: DeadLetterFormat, headers: Headers) -> RecordOrigin | None:
+    data = b"".join(
+        varint(len(name.encode())) + name.encode() + (varint(-1) if value is None else varint(len(value)) + value)
+        for name, value in headers
+    )
+    return read_origin(format_, data, read_headers(data, 0, len(data), len(headers)))

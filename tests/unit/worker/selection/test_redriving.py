@@ -15,16 +15,16 @@ from sluice.api.choices import DeadLetterFormat, Partitioner
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.column_row_conversion import read_row
 from sluice.kafka.records.columns import BatchColumns, scan_columns
-from sluice.kafka.records.headers import prefix_length, read_headers
+from sluice.kafka.records.headers import prefix_length
 from sluice.kafka.records.key_partition import find_partition
-from sluice.kafka.records.records import Record, content_of, varint, write_batch
+from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, Counts
 from sluice.schema.schema import Schema
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import InvalidRecordError
-from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes, read_origin
+from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import (
     NO_RULES,
@@ -52,20 +52,12 @@ from tests.unit.worker.selection.dead_letters import (
     WAYS,
     Headers,
     headers_of,
+    read,
     redriven,
 )
 from tests.unit.worker.selection.routing import KAFKA_ID, assignment
 from tests.unit.worker.selection.source_logs import LIMIT, SourceBatch, keys, log_bytes, logs, rows_of
 from tests.unit.worker.selection.values import HEADER, by_guid, encode, in_front, order, with_versions
-
-
-def read(format_: DeadLetterFormat, headers: Headers) -> RecordOrigin | None:
-    data = b"".join(
-        varint(len(name.encode())) + name.encode() + (varint(-1) if value is None else varint(len(value)) + value)
-        for name, value in headers
-    )
-    return read_origin(format_, data, read_headers(data, 0, len(data), len(headers)))
-
 
 origins = st.builds(
     RecordOrigin,
@@ -267,7 +259,7 @@ def test_one_that_cannot_go_back_ends_the_replay_by_name_unless_it_is_to_be_left
 def test_the_headers_of_another_format_are_known_by_their_names() -> None:
     letter = [SourceBatch([(b"k", b"v", [("dead-letter-topic", b"orders"), ("dead-letter-partition", b"0")], 0)], 0)]
     (reason,) = [one.reason for piece in redriven(letter) for one in piece.samples]
-    assert reason.endswith("(format Connect); they match the format SmallRye: set redrive.format to it")
+    assert reason.endswith("(format Connect); they match the format SmallRye: set spec.redrive.format to it")
 
 
 OF_TARGETS = (

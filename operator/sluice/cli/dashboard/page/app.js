@@ -43,12 +43,13 @@ function choosers(scope) {
   const section = SECTIONS.filter(([path]) => path === route.path[0]).map(([path]) => path);
   const move = (query) => (location.hash = address(section, { cluster: null, user: null, ...query }));
   const reads = scope.cluster && ["topics", "groups"].includes(route.path[0]);
-  const users = reads && (live("users", { ...scope, user: null }, 60).data?.users ?? []);
+  const { users = [], default: named } = (reads && live("users", { ...scope, user: null }, 60).data) || {};
   // The name comes first, because a narrow menu cuts off the end.
-  const clusters = options(known.clusters, scope.cluster).map(([cluster]) => {
-    const [name, namespace = scope.namespace] = cluster.split("/").reverse();
-    return [cluster, namespace === scope.namespace ? name : `${name} (${namespace})`];
-  });
+  const nameFirst = (fullName) => {
+    const [name, namespace = scope.namespace] = fullName.split("/").reverse();
+    return namespace === scope.namespace ? name : `${name} (${namespace})`;
+  };
+  const clusters = options(known.clusters, scope.cluster).map(([cluster]) => [cluster, nameFirst(cluster)]);
   return [
     chooser("Namespace", known.namespaces
       ? select(options(known.namespaces, scope.namespace), scope.namespace, (namespace) => move({ namespace }))
@@ -58,7 +59,8 @@ function choosers(scope) {
       } })),
     reads && chooser("Cluster", select(clusters, scope.cluster, (cluster) => move({ cluster }))),
     reads && chooser("User",
-      select([["", "Automatic"], ...options(users, scope.user)], scope.user ?? "", (user) => setQuery({ user }))),
+      select([["", named ? nameFirst(named) : "Automatic"], ...options(users, scope.user)], scope.user ?? "",
+        (user) => setQuery({ user }))),
   ];
 }
 

@@ -3,17 +3,15 @@
 import { h } from "./dom.js";
 import { topicLink } from "./listings.js";
 import { planner, plannerOutcome, suggestName } from "./planner.js";
-import { address, live, remember, route } from "./state.js";
+import { address, remember, route } from "./state.js";
+import { liveDeadLetterGroups } from "./waiting.js";
 import { button, card, checkbox, count, facts, note, pill, sentence, visible } from "./widgets.js";
 
 /** A card for each group whose dead letters are in this topic. */
 export function deadLetterCardsOf(place) {
   const { topic, ...scope } = place;
-  const groups = live("dead-letter-groups", place, 30).data?.groups ?? [];
-  return groups.map((group) => {
-    const { data } = live("group", { ...scope, group }, 10);
-    return data?.deadLetters && h(".stack", { key: group }, deadLetterCard(scope, group, data));
-  });
+  return liveDeadLetterGroups(place).map(({ group, page }) =>
+    page?.deadLetters && h(".stack", { key: group }, deadLetterCard(scope, group, page)));
 }
 
 /** `page` is the server's answer for the group's page. */
@@ -29,22 +27,28 @@ export function deadLetterCard(scope, group, page) {
     steps.submitted = form.isOpen;
   };
   const isDue = !form.isOpen && deadLetters.waiting !== 0;
+  const isOnGroupPage = route.path[0] === "groups";
   const tools = [
     waitingPill(deadLetters.waiting),
-    h("span.soft.small", route.path[0] === "groups"
+    h("span.soft.small", isOnGroupPage
       ? ["in ", topicLink(deadLetters.topic)]
       : ["of group ", h("a", { href: address(["groups", group]) }, visible(group))]),
+    deadLetters.waiting !== 0 && h("span.soft.small.sentence.aside", "To give up all (or some, with --only), run ",
+      h("code", `kubectl sluice group dismiss ${object.name} -n ${object.namespace}`)),
     button(form.isOpen ? "Close" : "Redrive…", toggle, { class: ["end", isDue && "primary"] }),
   ];
   return card("Dead letters", tools,
+    isOnGroupPage && deadLetters.waiting !== 0 && reasons(page.deadLetterReasons),
     form.isOpen && h(".padded.stack.tight",
       options(form, steps),
       object.namespace !== scope.namespace && note("plain",
         `The ReplayJob is created in namespace ${object.namespace}, which has the group's ConsumerGroup.`),
-      outcome(steps)),
-    deadLetters.waiting !== 0 && note("plain", "To give up dead letters that can never be processed, run ",
-      h("code", `kubectl sluice group dismiss ${object.name} -n ${object.namespace}`)));
+      outcome(steps)));
 }
+
+const reasons = (texts) => texts.length > 0 && h(".padded.stack.tight",
+  h("span.soft.small", "Most frequent reasons among the latest waiting dead letters"),
+  h("ul.lines", { "aria-label": "Reasons" }, texts.map((text) => h("li.toned.bad", visible(text)))));
 
 function waitingPill(waiting) {
   if (waiting == null) return pill("plain", "number unknown");

@@ -46,7 +46,7 @@ function summary({ lagReport: report, membership }) {
   const oldest = Math.max(0, ...parts.map((part) => part.seconds ?? 0));
   return facts({
     Lag: report?.records != null ? count(report.records) : known ? `at least ${count(known)}` : "unknown",
-    "Oldest waiting record": oldest ? `${duration(oldest)} old` : null,
+    "Oldest unread record": oldest ? `${duration(oldest)} old by its timestamp` : null,
     Partitions: report && count(report.count),
     Members: membership?.count == null ? null : count(membership.count),
     Protocol: membership?.protocol || null,
@@ -66,14 +66,20 @@ function stuckCard(group, { stuck, waitsForTransaction, lagReport }) {
 }
 
 /** The committed offset may belong to a transaction's marker or a deleted record, so only `nextRecord` is skipped. */
-function stuckPartition(group, { topic, partition, offset, nextRecord, since }) {
+function stuckPartition(group, { topic, partition, offset, nextRecord, since, memberBusy }) {
   const record = { topic, partition, offset: nextRecord ?? offset };
   const key = `${topic}/${partition}`;
+  if (memberBusy) {
+    return h("p.finding.entry", { key },
+      "The group is waiting at ", h("code", recordLink(record, `${key}:${offset}`)),
+      ". The partition's consumer is committing offsets in other partitions, so it may not have reached this one yet. ",
+      "Check its log for a record that it fails to process. If there is none, wait or add consumers.");
+  }
   if (nextRecord == null) {
     return h("p.finding.entry", { key },
       "The group is stuck at ", h("code", recordLink(record, `${key}:${offset}`)),
       ", but the operator couldn't read which record is next. To skip the record, take its offset from the ",
-      "consumer's log, and rewind that partition to the offset after it.");
+      "consumer's log, and rewind that partition to the offset after it, with \"Only move forward\".");
   }
   return h(".finding.entry", { key }, h(".row",
     h("span.sentence",

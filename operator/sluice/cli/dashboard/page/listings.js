@@ -1,6 +1,7 @@
 // The topics and the groups of a cluster, as one User sees them.
 
 import { h } from "./dom.js";
+import { heldBadge } from "./holds.js";
 import { address, live, remember } from "./state.js";
 import { objectAddress } from "./trouble.js";
 import { bytes, card, checkbox, count, empty, filtered, fitting, loaded, pill, readiness, sentence, table,
@@ -55,7 +56,8 @@ export const groupsView = (scope) =>
 const topicTable = (topics) => table("Topics", [
   { title: "Name", width: "minmax(200px, 3fr)", narrow: "minmax(0, 1fr)", sort: (topic) => topic.name,
     cell: (topic) => h("a.open", { href: address(["topics", topic.name]), title: topic.name }, topic.name) },
-  { title: "State", width: "190px", narrow: "90px", cell: topicState,
+  { title: "State", width: "220px", narrow: "90px",
+    cell: (topic) => h(".row", topicState(topic), heldBadge(topic.holds)),
     sort: ({ object }) => object && `${object.ready} ${object.reason}` },
   { title: "Namespace", width: "minmax(90px, 1fr)", cell: (topic) => topic.object?.namespace,
     sort: (topic) => topic.object?.namespace },

@@ -9,6 +9,7 @@ import { card, checkbox, count, facts, field, iso, note, select } from "./widget
 const INVITATION = "Choose the time from which the group should read again: click it on the timeline, or type it.";
 const rewindForm = (group) => remember("rewind", {
   name: suggestName(`${group.slice(0, 33)}-rewind`), to: "", topic: "", partition: "", onlyBack: true,
+  onlyForward: false,
 });
 const skipState = () => remember("skip", { wantsPlan: false, awaitsPlan: false });
 const scrollToRewind = () => document.querySelector('[aria-label="Rewind"]')?.scrollIntoView({ block: "start" });
@@ -27,6 +28,7 @@ export function planSkip(group, { topic, partition, offset }) {
     topic,
     partition: String(partition),
     onlyBack: false,
+    onlyForward: true,
   });
   Object.assign(skipState(), { wantsPlan: true, awaitsPlan: true });
   scrollToRewind();
@@ -61,7 +63,7 @@ function placeChoosers(form, topics, scope) {
   ];
 }
 
-/** Whether the group has read past an offset to which the plan moves it ahead. A start would then move it back. */
+/** Whether the group has read past an offset to which the plan moves it ahead. A start may then move it back. */
 function hasPassedTarget({ positions }, lagReport) {
   const isAhead = (offset, other) => offset != null && other != null && BigInt(offset) > BigInt(other);
   return positions.some(({ topic, partition, from, to }) => {
@@ -80,12 +82,17 @@ export function rewindCard(scope, group, { object, topics, cluster, lagReport })
   const planned = steps.plan.data?.rewind;
   const skips = steps.plan.data?.skips;
   const hasFixedTarget = /^\s*(offset:|\d+:)?\d+\s*$/.test(form.to);
-  const isOutdated = planned && hasFixedTarget && hasPassedTarget(planned, lagReport);
+  const hasPassed = planned && hasFixedTarget && hasPassedTarget(planned, lagReport);
+  const isOnlyForward = form.onlyForward || steps.plan.data?.amended?.onlyForward;
+  const isOutdated = hasPassed && !isOnlyForward;
   const caveat = planned && [
     isOutdated && note("warn", "The group has read past this offset since the plan was made, so the Rewind would ",
       "now move it back. If you want that, press Plan again."),
+    hasPassed && isOnlyForward && note("plain", "The group has read past this offset since the plan was made. ",
+      "The Rewind only moves forward, so it leaves the group where it has passed the offset."),
     planned.moved === 0 && note("warn", "With the group's current offsets, this Rewind would change nothing.",
-      form.onlyBack && ' To skip records, clear "Only move back", and press Plan again.'),
+      form.onlyBack && ' To skip records, clear "Only move back", and press Plan again.',
+      form.onlyForward && ' To read records again, clear "Only move forward", and press Plan again.'),
     steps.plan.data.rewindsAllTopics && topics.length > 1 && note("warn",
       `This Rewind applies to all of the group's ${count(topics.length)} topics, not only to the one in the timeline.`,
       ' To move the group in one topic, choose it under "Topics".'),
@@ -98,7 +105,9 @@ export function rewindCard(scope, group, { object, topics, cluster, lagReport })
       field("To", form, "to",
         { required: true, wide: true, placeholder: "A time (UTC), 6h, Earliest, an offset, or -1000" }),
       field("Name", form, "name", { required: true, wide: true }),
-      checkbox("Only move back", form.onlyBack, (onlyBack) => (form.onlyBack = onlyBack)),
+      checkbox("Only move back", form.onlyBack, (onlyBack) => Object.assign(form, { onlyBack, onlyForward: false })),
+      checkbox("Only move forward", form.onlyForward,
+        (onlyForward) => Object.assign(form, { onlyForward, onlyBack: false })),
       h("button", { class: !planned && "primary" }, "Plan")),
     namespace !== scope.namespace &&
       note("plain", `The ReplayJob is created in namespace ${namespace}, which has the group's ConsumerGroup.`),

@@ -1,6 +1,7 @@
-// The overview: what is wrong, then clusters, archives and the latest replays.
+// The overview: what is wrong, then clusters, archives, holds and the latest replays.
 
 import { h } from "./dom.js";
+import { holdsCard } from "./holds.js";
 import { remarks } from "./listings.js";
 import { liveReplays, replayAddress, replayTable } from "./replays.js";
 import { address, live } from "./state.js";
@@ -27,6 +28,7 @@ export function overview(scope) {
     data.clusters.length > 0 && !data.archives.length && card("Archives", null,
       h("p.padded.soft",
         "There are no Archives that you can see. An Archive keeps topics in a bucket, for replays and restores.")),
+    data.holds.length > 0 && holdsCard(data.holds),
     replays?.length > 0 &&
       card("Latest replays", h("a.end.small", { href: address(["replays"]) }, "All replays"), replayTable(replays)),
     data.elsewhere.length > 0 && card("Clusters of other namespaces", null, h(".row.padded.spaced",
@@ -62,6 +64,8 @@ const standbyFacts = ({ state, delaySeconds, stale, measuredAt, previousPrimary,
   notes(warnings, "warn"),
 ];
 
+const expiry = ({ what, expires }) => [ago(expires), h("span.soft.small", ` ${what}`)];
+
 const listenerAddress = ({ bootstrapServers, tls, authentication }) => h(".row", h("code", bootstrapServers),
   tls === false && pill("warn", "Not encrypted"), authentication === "None" && pill("warn", "No authentication"));
 
@@ -69,12 +73,12 @@ function cluster({ object, external, version, brokers, nodes, listeners, standby
   certificates: [first] }) {
   const topics = h("a.small", { href: address(["topics"], { cluster: fullName(object), user: null }) }, "Topics");
   const disk = ({ disk }) => disk && h(".row",
-    `${disk.used} of ${disk.size}${disk.shared ? " (shared)" : ""}`,
+    `${disk.used} of ${disk.size} used${disk.shared ? " (shared)" : ""}`,
     disk.room !== "Enough" && pill(disk.room === "Low" ? "bad" : "warn", disk.room));
   return card(`Cluster ${fullName(object)}`,
     [readiness(object.ready, object.reason), external && pill("plain", "External"), eventsLink(object), topics],
     h(".padded.stack", facts({ Kafka: version, Brokers: brokers, "Active controller": activeController,
-      "First certificate expires": first ? ago(first.expires) : external ? null : "unknown" }),
+      "First certificate expires": first ? expiry(first) : external ? null : "unknown" }),
       standby && standbyFacts(standby),
       facts(Object.fromEntries(listeners.map((one) => [`Listener ${one.name}`, listenerAddress(one)])))),
     nodes.length > 0 && table(`Nodes of ${fullName(object)}`, [

@@ -16,6 +16,7 @@ export function suggestName(stem) {
  * The state of planning `request`, which the server takes at `path`. After any change the plan has to be made again.
  * A submitted form is planned when it is drawn next, so with all that was typed, and not before it is `ready`.
  * `submit` plans it without a press of its button. Forms of one view with the same path differ in their `owner`.
+ * A plan can have `amended` fields, which replace those of the request and its manifest.
  */
 export function planner(path, request, { ready = true, submit = false, owner = "" } = {}) {
   const state = remember(`planner ${path} ${owner}`, {});
@@ -31,8 +32,8 @@ export function planner(path, request, { ready = true, submit = false, owner = "
   }
   state.onsubmit = changing((event) => (event.preventDefault(), (state.submitted = !state.plan.busy)));
   state.begin = async () => {
-    const { start, manifest } = state;
-    await send(start, `${path}start`, { ...request, ...manifest.data });
+    const { start, manifest, plan } = state;
+    await send(start, `${path}start`, { ...request, ...manifest.data, ...plan.data?.amended });
     if (start.data) location.hash = replayAddress(start.data);
   };
   return state;
@@ -44,7 +45,7 @@ export function planner(path, request, { ready = true, submit = false, owner = "
  */
 export function plannerOutcome({ submitted, manifest, plan, start, begin }, label, { figures, caveat, off }) {
   const isPlanning = submitted || manifest.busy || plan.busy;
-  const shownManifest = label && manifest.data?.manifest;
+  const shownManifest = label && (plan.data?.amended ?? manifest.data)?.manifest;
   const errors = [manifest, plan, start].map(({ error }) => error);
   if (!isPlanning && !manifest.data && !errors.some(Boolean)) return null;
   return h(".outcome",

@@ -14,7 +14,7 @@ export function recordView(scope, topic, position) {
       answer.data && h("span.end.soft.small", `As ${answer.data.readAs}`)),
     loaded(answer, (data) => [
       notes(data.notes),
-      data.record ? h(".card", recordDetail(topic, data.record)) : missingRecord(topic, data),
+      data.record ? h(".card", recordDetail({ ...scope, topic }, data.record)) : missingRecord(topic, data),
     ]),
   ];
 }

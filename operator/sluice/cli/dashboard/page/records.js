@@ -3,6 +3,7 @@
 import { h } from "./dom.js";
 import { TOKEN, chosenFields, columnChooser, fieldsOf } from "./fields.js";
 import { address, redraw } from "./state.js";
+import { waitingPills } from "./waiting.js";
 import { button, clock, copyButton, counted, fitting, isNarrow, note, pill, recordLink, sentence, table, visible,
   visibleLines } from "./widgets.js";
 
@@ -74,7 +75,7 @@ function deadLetterColumns(letters) {
   return [
     { title: "Origin", width: fitting(origins, 8, 40),
       cell: ({ deadLetter }) => deadLetter && h("code.origin", originLink(deadLetter)) },
-    { title: "Reason", width: "minmax(200px, 1fr)", narrow: "minmax(120px, 1fr)",
+    { title: "Reason", width: "minmax(200px, 1fr)", narrow: "minmax(90px, 1fr)",
       cell: ({ deadLetter }) => deadLetter && h("span.toned.bad", shortReason(deadLetter)),
       tip: ({ deadLetter }) => deadLetter && visibleLines(reasonOf(deadLetter).slice(0, 1000)) },
   ];
@@ -105,7 +106,9 @@ const valueCell = (record) => [
 ];
 
 /** Chosen fields replace the value, unless a record has none of them, or doesn't fit its schema. */
-export function recordTable(topic, records, state) {
+export function recordTable(place, records, state) {
+  const { topic } = place;
+  const waitingPill = waitingPills(place);
   const paths = chosenFields();
   const letters = records.map((record) => record.deadLetter).filter(Boolean);
   const needsValue = (record) => record.valueNote || !paths.some((path) => fieldsOf(record).has(path));
@@ -118,6 +121,7 @@ export function recordTable(topic, records, state) {
       narrow: "62px", cell: (record) => opener(record, state) },
     { title: "Position", width: positionWidth, narrow: positionWidth,
       cell: (record) => h("code", recordLink({ topic, partition: record.partition, offset: record.offset })) },
+    waitingPill && { title: "State", width: "124px", narrow: "96px", cell: waitingPill },
     { title: "Key", width: `minmax(40px, ${fitting(keyLengths, 5, 20)})`,
       cell: (record) => h("code", content(record, "key")) },
     hasHeaders && !hasOnlyLetters && headersColumn(records),
@@ -129,7 +133,8 @@ export function recordTable(topic, records, state) {
 }
 
 /** All of a record. With `close`, it has a button that calls this function. */
-export function recordDetail(topic, record, close) {
+export function recordDetail(place, record, close) {
+  const { topic } = place;
   const letter = record.deadLetter;
   const block = (title, body) => [h("span.soft.small", title), h("pre", { tabindex: 0 }, body)];
   const part = (name, title) => {
@@ -143,6 +148,7 @@ export function recordDetail(topic, record, close) {
     h(".row",
       h("h2.grow", `Partition ${record.partition}, offset ${record.offset}`),
       h("code.soft", timeOf(record), record.time && " UTC"),
+      waitingPills(place)?.(record),
       h("a.button", { href: address(["topics", topic], onward) }, "Read from here"),
       record.value != null && copyButton("Copy value", record.value),
       close && button("Close", close)),

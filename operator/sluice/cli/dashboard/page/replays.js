@@ -29,16 +29,27 @@ export function replaysView(scope) {
   })];
 }
 
+const GENERATED_NAME = /^(.+)(-\d{8}-\d{6}(?:-\w+)?)$/;
+
+function nameLink(replay) {
+  const [, stem, time] = replay.name.match(GENERATED_NAME) ?? [];
+  const props = { href: replayAddress(replay), title: replay.name, "aria-label": replay.name };
+  return time ? h("a.open.halved", props, h("span", stem), h("span", time)) : h("a.open", props, replay.name);
+}
+
+/** A dismissal reads no records, so it only knows its number of offsets. */
+const recordCount = ({ mode, records }) => `${mode === "Dismiss" && records ? "at most " : ""}${count(records)}`;
+
 export const replayTable = (rows) => table("Replays", [
-  { title: "Name", width: "minmax(160px, 2fr)", narrow: "minmax(0, 1fr)", sort: (one) => one.name,
-    cell: (one) => h("a.open", { href: replayAddress(one) }, one.name) },
+  { title: "Name", width: "minmax(200px, 3fr)", narrow: "minmax(0, 1fr)", sort: (one) => one.name,
+    cell: nameLink },
   { title: "Namespace", width: "minmax(90px, 1fr)", cell: (one) => one.namespace, sort: (one) => one.namespace },
   { title: "Mode", width: "110px", cell: (one) => one.mode },
   { title: "What", width: "minmax(160px, 3fr)", cell: (one) => one.what },
   { title: "Phase", width: "140px", narrow: "138px", cell: phaseOf, sort: (one) => one.phase },
   { title: "Progress", width: "130px",
     cell: (one) => one.percent != null && meter(one.percent, toneOf(one), "Progress") },
-  { title: "Records", width: "100px", number: true, cell: (one) => count(one.records) },
+  { title: "Records", width: "100px", number: true, cell: recordCount },
   { title: "Created", width: "90px", number: true, cell: (one) => ago(one.createdAt), sort: (one) => one.createdAt },
 ], rows, (one) => `${one.namespace}/${one.name}`);
 
@@ -57,7 +68,7 @@ function replayCards(replay) {
   const act = (act) => send(outcome, "act", { namespace, name, uid, act, plan: planHash ?? "" }).then(refresh);
   const state = h(".padded.stack",
     facts({
-      [replay.mode]: replay.what, Namespace: namespace, Records: replay.records && count(replay.records),
+      [replay.mode]: replay.what, Namespace: namespace, Records: replay.records && recordCount(replay),
       "Requested by": replay.requestedBy, "Approved by": replay.approvedBy.join(", ") || null,
     }),
     percent != null && h(".row", meter(percent, toneOf(replay), "Progress"), `${percent}%`),

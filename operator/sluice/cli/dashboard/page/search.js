@@ -34,13 +34,12 @@ export const searchChoice = (asked, search) => ({
 
 /** `partitions` is the number that the topic has, if it is known. */
 export function recordsCard(place, { asked, search }, partitions) {
-  const { topic } = place;
   const state = searchState();
   const newest = !search && live("newest", { ...place, partition: asked.partition });
   const readAs = (search ?? newest.data)?.readAs;
   const isMerged = !asked.partition && partitions !== 1;
   const showNewest = (data) => h("div", notes(data.notes), data.records.length
-    ? [recordTable(topic, data.records.toReversed(), state), isMerged && note("plain", BY_TIMESTAMP)]
+    ? [recordTable(place, data.records.toReversed(), state), isMerged && note("plain", BY_TIMESTAMP)]
     : empty("No records", "New records appear here as they are written."));
   const goToReplay = () => document.querySelector("input[list=targets]").focus();
   const tools = h(".row.end",
@@ -48,8 +47,8 @@ export function recordsCard(place, { asked, search }, partitions) {
     search && button("Copy to a topic…", goToReplay, { class: "slim" }));
   return card(search ? "Records" : "Newest records", tools,
     searchForm(state, search, partitions),
-    search ? results(topic, search, state) : loaded(newest, showNewest),
-    state.open && recordDetail(topic, state.open, () => (state.open = null)));
+    search ? results(place, search, state) : loaded(newest, showNewest),
+    state.open && recordDetail(place, state.open, () => (state.open = null)));
 }
 
 /** A field counts as soon as it is left, so a replay never has another selection than the form shows. */
@@ -59,23 +58,21 @@ function searchForm(state, search, partitions) {
   const text = (label, name, placeholder, wide) => field(label, draft, name, { placeholder, wide, onchange });
   const onsubmit = changing((event) => (event.preventDefault(), state.round++, apply()));
   const clear = () => ((state.round = 0), apply(Object.fromEntries(FIELDS.map((name) => [name, ""]))));
-  return h("form.padded.stack.tight", { onsubmit },
-    h(".fields",
-      h("label.field.tiny", "Partition",
-        select(partitionOptions(partitions, draft.partition, search), draft.partition,
-          (partition) => apply({ partition }), "Partition")),
-      text("From", "from", "Earliest, 6h, a time (UTC), an offset, or 2:68", true),
-      text("To", "to", "Latest", true),
-      text("Header", "header", "name=value"),
-      h(".field",
-        select(KEY_MATCHES, draft.keyMatch, (keyMatch) => apply({ keyMatch }), "Comparison of keys"),
-        input(draft, "key", { "aria-label": "Key", onchange }))),
-    h(".fields",
-      text("Value contains", "text", "text"),
-      text("Expression (CEL)", "where", "value.amount > 100", true),
-      checkbox("Read to end", Boolean(draft.readToEnd), (checked) => apply({ readToEnd: checked ? "true" : "" })),
-      button("Clear", clear, { off: !search }),
-      h("button", "Search")));
+  return h("form.search.fields", { onsubmit },
+    h("label.field.tiny", "Partition",
+      select(partitionOptions(partitions, draft.partition, search), draft.partition,
+        (partition) => apply({ partition }), "Partition")),
+    text("From", "from", "6h, UTC time, offset, 2:68", true),
+    text("To", "to", "Latest", true),
+    text("Header", "header", "name=value"),
+    h(".field",
+      select(KEY_MATCHES, draft.keyMatch, (keyMatch) => apply({ keyMatch }), "Comparison of keys"),
+      input(draft, "key", { "aria-label": "Key", onchange })),
+    text("Value contains", "text", "text"),
+    text("Expression (CEL)", "where", "value.amount > 100", true),
+    checkbox("Read to end", Boolean(draft.readToEnd), (checked) => apply({ readToEnd: checked ? "true" : "" })),
+    button("Clear", clear, { off: !search }),
+    h("button", "Search"));
 }
 
 /** A position in From or To chooses its partition, so the menu mustn't say "All" then. */
@@ -103,7 +100,8 @@ function unevaluatedChoice(causes) {
     Object.entries(causes).map(([cause, records]) => show(`${cause} (${count(records)})`, cause)));
 }
 
-function results(topic, search, state) {
+function results(place, search, state) {
+  const { topic } = place;
   const { progress, records, error, ended, abort } = search, brokeOff = ended && !progress?.ended;
   const share = progress?.offsetsInRange ? progress.offsetsRead / progress.offsetsInRange : progress ? 1 : 0;
   const foundNothing = progress?.ended && !records.length;
@@ -120,7 +118,7 @@ function results(topic, search, state) {
     unevaluatedChoice(progress?.unjudgedCauses ?? {}),
     !foundNothing && notes(search.notes, "plain", { topic }),
     progress?.ended && search.times && notes([search.times]),
-    records.length > 0 && recordTable(topic, search.sorted, state),
+    records.length > 0 && recordTable(place, search.sorted, state),
     foundNothing && h(".empty", h("h2", "No record found"),
       search.notes.map((text) => h("p", linkPositions(visible(sentence(text)), { topic }))),
       !progress.complete ? h("p", "The search is incomplete, so the range may still contain matching records.")

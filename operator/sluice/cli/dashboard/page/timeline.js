@@ -7,9 +7,14 @@ import { changing, live, remember, route, setQuery } from "./state.js";
 import { button, card, clock, count, counted, duration, empty, iso, loaded } from "./widgets.js";
 
 const DAY = 86_400_000;
+const MOST_ROWS = 12;
 const LANES = {
-  group: ["Groups", "warn"], snapshot: ["Snapshots", "plain"], replay: ["Replayed", "violet"],
-  write: ["Written by", "good"], rewind: ["Rewinds", "bad"],
+  group: ["Groups", "warn"], snapshot: ["Snapshots", "plain"], replay: ["Replays", "violet"],
+  write: ["Incoming", "good"], rewind: ["Rewinds", "bad"],
+};
+/** Only a replay that has written records or moved its group gets a filled bar in its lane's colour. */
+const LOOKS = {
+  Waiting: "warn hollow", Nothing: "plain hollow", Unknown: "plain hollow", Dismissed: "plain hatched",
 };
 const TICK_SECONDS = [1, 5, 15, 30, 60, 300, 900, 1800, 3600, 10800, 21600, 43200, 86400, 172800, 604800];
 const key = (name) => h("kbd", name);
@@ -64,15 +69,14 @@ export function timelineCard(place, choice, subject) {
   return card("Timeline", tools, loaded({ ...answer, data }, () => h("div", { class: !answer.data && "stale" },
     data.buckets.length
       ? chart(data, state, range, zoom, choice)
-      : empty("No records to draw", "The timeline appears when the topic contains a record with a timestamp."),
-    timelineNotes(data))));
+      : [empty("No records to draw", "The timeline appears when the topic contains a record with a timestamp."),
+        h(".remarks", foldedNotes(data))],
+    !data.complete && remarks(data))));
 }
 
 /** Notes are folded away only while the bars can be trusted. */
-function timelineNotes({ notes, complete }) {
-  const list = remarks({ notes, complete }), summary = `${counted(notes.length, "note")} on this timeline`;
-  return list && complete ? h("details.remarks", h("summary", summary), list) : list;
-}
+const foldedNotes = ({ notes, complete }) => complete && notes.length > 0 &&
+  h("details", h("summary", `${counted(notes.length, "note")} on this timeline`), remarks({ notes, complete }));
 
 /**
  * The matches in each bar, and whether these numbers are exact. They aren't if the server's cells are wider than the
@@ -87,7 +91,8 @@ function countMatches({ cellMs, cells }, first, bucketMs, bars) {
   return { counts, isExact };
 }
 
-function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom, choice) {
+function chart(data, state, range, zoom, choice) {
+  const { buckets, bucketMs, marks, start, end } = data;
   const first = Date.parse(start), final = Date.parse(end), edge = (index) => first + index * bucketMs;
   const x = (time) => Math.max(0, Math.min(100, (100 * (time - first)) / (final - first)));
   const between = (a, b) => `left: ${x(a)}%; width: ${x(b) - x(a)}%`;
@@ -151,10 +156,12 @@ function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom, cho
     })))),
     h(".axis", ticks(first, final).map(([time, label]) =>
       x(time) < 98 && h("span", { style: `left: ${x(time)}%` }, label))),
-    Object.keys(LANES).map((kind) =>
-      lanes(kind, marks.filter((mark) => mark.kind === kind && isDrawn(mark)), x, state)),
-    h("p.hint.row", h("span", { class: !state.mark && "roomy" }, state.mark ?? (choice.group ? REWIND_HINT : HINT)),
-      choice.matches?.cells.length > 0 && h("span.end.legend", "Found by the search")));
+    h(".lanes", Object.keys(LANES).map((kind) =>
+      lanes(kind, marks.filter((mark) => mark.kind === kind && isDrawn(mark)), x, state))),
+    h(".hint.row",
+      h("span.sentence", { class: !state.mark && "roomy" }, state.mark ?? (choice.group ? REWIND_HINT : HINT)),
+      choice.matches?.cells.length > 0 && h("span.legend", "Found by the search"),
+      foldedNotes(data)));
 }
 
 /** Round times with their labels. The first, and each midnight, has the date. */
@@ -170,26 +177,29 @@ function ticks(first, final) {
   });
 }
 
-/** The marks of one kind, in up to three rows. One without room for its name shows it when it is pointed at. */
+/** The marks of one kind, in several rows. One without room for its name shows it when it is pointed at. */
 function lanes(kind, marks, x, state) {
   const [title, tone] = LANES[kind], rows = [], perLetter = 650 / (pageWidth() - 170);
   const place = (mark, time) => (mark.outside ? (mark.outside === "before" ? 0 : 100) : x(Date.parse(time)));
   for (const mark of marks.toSorted((a, b) => place(a, a.start) - place(b, b.start))) {
     const left = place(mark, mark.start), right = place(mark, mark.end);
-    const label = { before: `← ${mark.name}`, after: `${mark.name} →` }[mark.outside] ?? mark.name;
-    const needs = Math.min(label.length + 3, 42) * perLetter;
+    // The summary comes first, because the end of a long label is cut off.
+    const caption = mark.summary ? `${mark.summary} · ${mark.name}` : mark.name;
+    const label = { before: `← ${caption}`, after: `${caption} →` }[mark.outside] ?? caption;
+    const needs = Math.min(label.length + 3, 80) * perLetter;
     // A name that fits nowhere is cut to the widest of the three places.
     const rooms = { inside: right - left, beside: 100 - right, flipped: left }, sides = Object.keys(rooms);
     const side = sides.find((one) => rooms[one] > needs) ?? sides.reduce((a, b) => (rooms[b] > rooms[a] ? b : a));
     const cut = side !== "inside" && rooms[side] <= needs && `max-width: calc(${rooms[side]}cqw - 9px)`;
     let row = rows.find((row) => row.end <= left - (side === "flipped" ? needs : 0));
-    if (!row && rows.length < (kind === "snapshot" ? 1 : 3)) rows.push((row = { marks: [] }));
+    if (!row && rows.length < (kind === "snapshot" ? 1 : MOST_ROWS)) rows.push((row = { marks: [] }));
     if (row) row.end = right + (side === "beside" ? needs : 0);
     const when = mark.outside ? `${mark.outside} this part` : [mark.start, mark.end].map(clock).join(" to ");
     const text = `${mark.name}: ${mark.detail} (${mark.start && mark.start === mark.end ? clock(mark.start) : when})`;
     const [enter, leave] = [text, null].map((said) => changing(() => (state.mark = said)));
-    (row ?? rows.at(-1)).marks.push(h(`.mark.${tone}`, {
-      tabindex: kind === "snapshot" && !row ? -1 : 0, role: "img", class: [side, mark.outside && "outside"],
+    (row ?? rows.at(-1)).marks.push(h(".mark", {
+      tabindex: kind === "snapshot" && !row ? -1 : 0, role: "img",
+      class: [LOOKS[mark.effect] ?? tone, side, mark.outside && "outside"],
       style: `left: ${left}%; width: ${right - left}%`, "aria-label": text,
       onpointerenter: enter, onfocus: enter, onpointerleave: leave, onblur: leave,
     }, row && h("span", { style: cut }, label)));

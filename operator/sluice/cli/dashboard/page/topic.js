@@ -2,14 +2,15 @@
 
 import { h } from "./dom.js";
 import { deadLetterCardsOf } from "./dead-letters.js";
+import { holdPill } from "./holds.js";
 import { figure, groupTable, remarks, topicState } from "./listings.js";
 import { replayCard } from "./new-replay.js";
 import { recordsCard, searchChoice, searchInAddress } from "./search.js";
 import { live } from "./state.js";
 import { timelineCard } from "./timeline.js";
 import { objectAddress, troubleNotes } from "./trouble.js";
-import { bytes, card, count, counted, crumbs, duration, facts, fitting, loaded, notes, pill, recordLink, table,
-  visibleLines } from "./widgets.js";
+import { bytes, card, count, counted, crumbs, duration, facts, fitting, loaded, note, notes, pill, recordLink,
+  table, visibleLines } from "./widgets.js";
 
 const USUAL_SETTINGS = [
   "cleanup.policy", "retention.ms", "retention.bytes", "min.insync.replicas", "max.message.bytes",
@@ -20,7 +21,7 @@ export function topicView(scope, topic) {
   const { asked, search } = searchInAddress(place);
   return [
     h(".row", crumbs("Topics", ["topics"], topic),
-      row && [topicState(row), h("span.end.soft", summary(details.data))],
+      row && [topicState(row), row.holds.map(holdPill), h("span.end.soft", summary(details.data))],
       row?.object && h("a.small", { href: objectAddress(row.object) }, "Events and manifest")),
     troubleNotes(row?.object),
     deadLetterCardsOf(place),
@@ -91,10 +92,14 @@ function settingsCard({ topic, settings }) {
   if (!settings?.length) return topic.inKafka !== false && card("Settings", null, unknown("settings"));
   const list = (rows) => h("ul.lines.settings", rows.map(({ name, value, own }) => h("li",
     h("span", { class: !own && "soft" }, name),
-    h(own ? "b" : "span", value || "–", explain(name, value) && h("span.soft", ` (${explain(name, value)})`)))));
+    h(own ? "b" : "span", value === "" ? "empty" : (value ?? "–"),
+      explain(name, value) && h("span.soft", ` (${explain(name, value)})`)))));
+  const hasNoCleanup = settings.some(({ name, value }) => name === "cleanup.policy" && value === "");
   const matters = (one) => one.own || USUAL_SETTINGS.includes(one.name);
   const others = settings.filter((one) => !matters(one));
   return card("Settings", h("span.end.soft.small", h("b", "Bold"), ": set on the topic"),
+    hasNoCleanup && note("info", topic.holds.length > 0 && "The topic is held. ",
+      "While cleanup.policy is empty, Kafka neither deletes nor compacts records, whatever the retention is."),
     h(".padded.stack.tight", list(settings.filter(matters)),
       others.length > 0 && h("details", h("summary", `${counted(others.length, "more default")}`), list(others))));
 }

@@ -143,7 +143,7 @@ const LETTER = 7.4; // pixels of a letter in `code`, in the widest of the usual 
 export const fitting = (lengths, least, most = Infinity) =>
   `${Math.ceil(LETTER * Math.min(most, Math.max(least, ...lengths)))}px`;
 
-const ROW = 36, SPARE = 12;
+const ROW = 32, SPARE = 12;
 
 /**
  * A table that has only the rows in sight. A column is { title, width, narrow, cell, tip, number, sort }, or false.

@@ -95,7 +95,7 @@ class KeysAtStart:
     def view(self) -> KeysView:
         """The state of the keys after this reconciliation, for the status."""
         view = KeysView() if self._files is None else files_view(self._files, self._context.clock())
-        return replace(view, awaited=self._keys.notes)
+        return replace(view, awaited=self._keys.notes, first_expiry=self._keys.find_first_expiry())
 
 
 NodeKeys = KeysAtStart | ReloadedKeys

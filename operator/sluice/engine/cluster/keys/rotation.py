@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from sluice.api.certificates import NOUNS, KeysStatus, KeyStatus, Subject
+from sluice.api.certificates import NOUNS, FirstExpiry, KeysStatus, KeyStatus, Subject
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.clients_ca import ClientsIssuer, describe_further_cas
@@ -181,7 +181,7 @@ class ReloadedKeys:
         for secret in secrets:
             notes += secret.warnings
         notes += describe_further_cas(self._clients_ca.secret.name, self._clients_ca.secret.pair)
-        view = replace(files_view(self._files, now), awaited=notes)
+        view = replace(files_view(self._files, now), awaited=notes, first_expiry=self._find_first_expiry(status))
         unaudited = {secret.subject: secret.history.unaudited(secret.before) for secret in secrets}
 
         problems = [*self._company.problems, *self._ca.wanted.problems, *self._clients_ca.problems]
@@ -190,6 +190,13 @@ class ReloadedKeys:
         else:
             problems += self._quorum.secret.lifetime_problems()
         return view.with_authorities(status, unaudited, problems, now)
+
+    def _find_first_expiry(self, status: KeysStatus) -> FirstExpiry | None:
+        ends = {NOUNS[subject]: status.of(subject).expires for subject in Subject}
+        ends[certificates.NODE_CERTIFICATES] = min(self.node_expiry.values(), default=None)
+        for secret, life in self._presented.lives.items():
+            ends[f"the listener's certificate from Secret {secret}"] = life.ends
+        return certificates.find_first_expiry(ends)
 
     async def _ensure_operator(self) -> None:
         """Write the Secret with the operator's certificates for brokers and controllers, and its trusted CAs.

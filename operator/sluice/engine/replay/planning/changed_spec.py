@@ -37,6 +37,7 @@ from sluice.journal.ledger import KnownReplay, LedgerEntry, LedgerState, Unreada
 from sluice.journal.replay_positions import hand_over_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.offset_ranges import NO_OFFSETS, RangesByPartition
 from sluice.plan.replay.ledger_key import ledger_key, run_name
 from sluice.plan.replay.parallelism_change import plan_unassignment
 from sluice.plan.replay.planning.changed_spec import (
@@ -59,6 +60,7 @@ from sluice.plan.replay.planning.earlier_replays import (
     target_ids,
 )
 from sluice.plan.replay.planning.frozen_plan import PlanResult, topic_plans
+from sluice.plan.replay.planning.gaps import list_planned_offsets
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.range import starts_at_waiting
 from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
@@ -236,7 +238,9 @@ async def retire_earlier_specs(context: Context, admin: KafkaAdmin, job: ReplayJ
         ended = run.entry.with_outcome(LedgerState.CANCELLED, job.uid, conditions.format_time(context.clock()), None)
         positions = tuple(run.earlier.copied[p.place] for p in run.entry.plan.partitions)
         counts = replace(run.earlier.counts, samples=())  # the successor reports what stays left out
-        entered = replace(ended, successor=ledger_key_of(job), positions=positions, counts=counts)
+        entered = replace(
+            ended, successor=ledger_key_of(job), positions=positions, counts=counts, handled=run.earlier.handled
+        )
         await context.ledgers.open(admin).write(entered)
         run_names.append(run_name(run.entry.key))
     return run_names
@@ -310,16 +314,30 @@ async def find_waiting_start(
     return start
 
 
-def require_no_rival(start: WaitingStart, ends: Mapping[int, int]) -> None:
-    """Raise `WaitingError` if another ReplayJob is to take some of the waiting dead letters before ``ends``."""
-    rival = start.find_rival(ends)
-    if rival is not None:
-        raise WaitingError(
+class RivalReplayError(WaitingError):
+    """Another ReplayJob hasn't ended, and has some of the same dead letters in its plan."""
+
+    def __init__(self, rival: str) -> None:
+        namespace, name = rival.split()[0].split("/")  # a runId may follow the name
+        super().__init__(
             Reason.PROGRESSING,
             f"ReplayJob {rival} already has some of the waiting dead letters in its plan, so this ReplayJob waits "
-            "until that one finishes or is deleted",
+            f"until that one finishes or is deleted. To see its state, run kubectl sluice replay watch {name} -n "
+            f"{namespace}",
             _AGAIN_SECONDS,
         )
+
+
+def require_no_rival(start: WaitingStart, ends: Mapping[int, int]) -> None:
+    """Raise `WaitingError` if another ReplayJob is to take some of the waiting dead letters before ``ends``."""
+    require_no_rival_among(start, start.find_waiting(ends))
+
+
+def require_no_rival_among(start: WaitingStart, offsets: RangesByPartition) -> None:
+    """Raise `WaitingError` if another ReplayJob is to take some of the dead letters at these offsets."""
+    rival = start.find_rival_among(offsets)
+    if rival is not None:
+        raise RivalReplayError(rival)
 
 
 def _list_origins(job: ReplayJob) -> list[str]:
@@ -342,6 +360,7 @@ async def add_waiting_start(context: Context, admin: KafkaAdmin, job: ReplayJob,
     start = await find_waiting_start(context, admin, job, observed.source.id, _list_origins(job), firsts)
     require_no_rival(start, ends)
     reached = start.find_reached()
+    gaps = start.find_gaps()
 
     # Where other Redrives have read a part of a partition, its oldest waiting record is a later one.
     partly_read = {
@@ -357,7 +376,9 @@ async def add_waiting_start(context: Context, admin: KafkaAdmin, job: ReplayJob,
     partitions = dict(observed.partitions)
     for number, partition in waiting.items():
         oldest = oldest_ms.get(number, partition.oldest_ms)
-        partitions[number] = replace(partition, redriven=reached[number], oldest_ms=oldest)
+        partitions[number] = replace(
+            partition, redriven=reached[number], oldest_ms=oldest, gaps=gaps.get(number, NO_OFFSETS)
+        )
     return replace(observed, partitions=partitions, range_notes=tuple(start.warnings(ends)))
 
 
@@ -379,8 +400,11 @@ async def check_still_waiting(context: Context, admin: KafkaAdmin, job: ReplayJo
             firsts[part.partition] = first
 
     start = await find_waiting_start(context, admin, job, plan.source_topic_id, _list_origins(job), firsts)
-    reached = start.find_reached()
-    if start.find_rival(ends) is None and all(reached[number] <= first for number, first in firsts.items()):
+    planned = list_planned_offsets(plan)
+    unsent = {number: planned[number].within(first, ends[number]) for number, first in firsts.items()}
+    waiting = start.find_waiting(ends)
+    is_taken = any(offsets - waiting[number] for number, offsets in unsent.items())
+    if not is_taken and start.find_rival_among(unsent) is None:
         return None
     return (
         "another Redrive has picked up some of these dead letters since this Redrive was planned, or they were given "

@@ -24,9 +24,11 @@ from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaRefusedError, name_cluster_in_errors
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
 from sluice.plan.replay.parallelism_change import shard_count
 from sluice.plan.replay.planning import missing_estimate
 from sluice.plan.replay.planning.estimate import estimate_replay, spread_samples
+from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.plan_input import milliseconds_or_none
 from sluice.plan.replay.planning.redrive import follows_pointers
 from sluice.plan.warning_codes import ReplayWarning
@@ -122,18 +124,25 @@ def _build_estimate(spec: ReplayJobSpec, plan: ReplayPlan, offsets: int, trial: 
 
 def _choose_samples(plan: ReplayPlan) -> list[tuple[PartitionRange, int]]:
     """Offsets that are spread evenly over the plan's ranges, each with its range."""
-    sizes = [part.end - part.start for part in plan.partitions]
+    gaps = read_gaps(plan)
+    pieces = []
+    for part in plan.partitions:
+        planned = OffsetRanges.between(part.start, part.end) - gaps.get(part.partition, NO_OFFSETS)
+        pieces += [(part, start, end) for start, end in planned]
+    sizes = [end - start for _, start, end in pieces]
     chosen = []
     for number, distance in spread_samples(sizes, _BATCHES):
-        part = plan.partitions[number]
-        chosen.append((part, part.start + distance))
+        part, start, _ = pieces[number]
+        chosen.append((part, start + distance))
     return chosen
 
 
 def _describe_batch(plan: ReplayPlan, part: PartitionRange, first_topic: str, data: bytes, hits: int) -> DryRunBatch:
     from_ms = milliseconds_or_none(part.from_time or plan.from_time)
     to_ms = milliseconds_or_none(part.to_time or plan.to_time)
-    return DryRunBatch(part.topic or first_topic, part.partition, data, from_ms, to_ms, hits, part.start, part.end)
+    gaps = (plan.gaps or {}).get(str(part.partition), "")
+    topic = part.topic or first_topic
+    return DryRunBatch(topic, part.partition, data, from_ms, to_ms, hits, part.start, part.end, gaps)
 
 
 def _shorten(sample: MigrationSample) -> MigratedRecord:

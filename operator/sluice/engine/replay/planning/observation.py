@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
@@ -29,7 +30,7 @@ from sluice.kafka.offset_at_time import find_undated_partitions
 from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import TimeBounds
+from sluice.plan.offset_at_time import TimeBounds, is_dated
 from sluice.plan.replay.planning.frozen_plan import lookup_times, requested_range
 from sluice.plan.replay.planning.plan_input import (
     NO_LIMIT,
@@ -269,7 +270,7 @@ async def _observe_partitions(
     # Timestamps can be out of order, so records have to be read to find where a range by time really ends.
     read_ends = admin.read_range_ends if isinstance(admin, ArchivedLog) else partial(read_range_ends, admin.read_at)
     range_ends = await read_ends(_list_end_candidates(asked, ends, to_ms, earliest, stable), beside)
-    oldest_times = await _find_oldest_times(admin, asked, starts, earliest)
+    oldest_times = await _find_oldest_times(admin, asked, starts, earliest, from_ms)
 
     # Where all records are older than the start time, read the time of the first one.
     without_start = [place for place in from_ms if starts[place].offset is None and earliest[place] < stable[place]]
@@ -339,17 +340,32 @@ async def _find_oldest_times(
     asked: Mapping[TopicPartition, AskedBounds],
     starts: Mapping[TopicPartition, OffsetAndTime],
     earliest: Mapping[TopicPartition, int],
+    from_ms: Mapping[TopicPartition, int],
 ) -> dict[TopicPartition, int | None]:
-    """The timestamp at the start of each range. For a range that starts at an offset, it is that of the batch there."""
-    by_offset = {
-        place: max(bounds.from_offset, earliest[place])
-        for place, bounds in asked.items()
-        if bounds.from_offset is not None
-    }
-    oldest = {place: start.timestamp_ms for place, start in starts.items() if place not in by_offset}
-    if by_offset:
-        batches = await admin.batch_times(by_offset)
-        oldest |= {place: batch.timestamp_ms for place, batch in batches.items()}
+    """The timestamp at the start of each range, for which the batch there is read.
+
+    The timestamp of a lookup isn't enough. It may be that of a transaction marker, which is dated when old records were
+    written, and it is missing where the lookup has fallen back to the first offset.
+    """
+    by_offset = {}
+    by_lookup = {}
+    for place, bounds in asked.items():
+        found = starts[place]
+        if bounds.from_offset is not None:
+            by_offset[place] = max(bounds.from_offset, earliest[place])
+        elif found.offset is not None:
+            by_lookup[place] = max(found.offset, earliest[place])
+    batches = await admin.batch_times(by_offset)
+    # The workers may be allowed to read what Sluice's own user may not. The lookup's timestamp then has to do.
+    with suppress(KafkaRefusedError):
+        batches |= await admin.batch_times(by_lookup)
+    oldest: dict[TopicPartition, int | None] = {}
+    for place in (*by_offset, *by_lookup):
+        looked_up = starts[place].timestamp_ms if place in by_lookup else None
+        times = (looked_up, batches[place].timestamp_ms if place in batches else None)
+        dated = [time for time in times if time is not None and is_dated(time)]
+        # A range that starts at a time has no older record, even if the batch has one.
+        oldest[place] = max(min(dated), from_ms.get(place, 0)) if dated else None
     return oldest
 
 

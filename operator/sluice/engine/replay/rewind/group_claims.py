@@ -5,7 +5,7 @@ from __future__ import annotations
 from difflib import get_close_matches
 from typing import Final
 
-from sluice.api.objects import ReplayJob, cluster_key
+from sluice.api.objects import Body, ReplayJob, cluster_key, key_of
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.ownership import find_owners
 
@@ -20,11 +20,19 @@ def explain_foreign_group(context: Context, job: ReplayJob) -> str | None:
     cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
     group = job.spec.rewind.group
     bodies = context.index.of_cluster(cluster.key, _CLAIMS)
-    staying = [body for body in bodies if "deletionTimestamp" not in body["metadata"]]
+    staying = [body for body in bodies if _may_stay(context, body)]
     owner = find_owners(staying, cluster).get(group)
     if owner is None or owner.namespace == job.namespace:
         return None
-    return f"group {group} belongs to {owner}, so only a ReplayJob in namespace {owner.namespace} may move its offsets"
+    return (
+        f"group {group} belongs to {owner}, so only a ReplayJob in namespace {owner.namespace} may move its offsets: "
+        "create the Rewind there"
+    )
+
+
+def _may_stay(context: Context, body: Body) -> bool:
+    """Whether a ConsumerGroup isn't deleted, or may still get a successor."""
+    return "deletionTimestamp" not in body["metadata"] or context.graces.seconds_left(key_of(body)) > 0
 
 
 def list_declared_topics(context: Context, job: ReplayJob) -> set[str]:

@@ -85,6 +85,11 @@ async def _observe(
     times = {} if time_ms is None else await starts_by_time(admin, time_ms, ends, topics)
     # Read last, so that it is below the high watermark only if a transaction is open.
     stable = await admin.stable_offsets(chosen, topics)
+    for place, at_time in times.items():
+        if (
+            at_time.offset is None
+        ):  # the group moves to the end, but not past a record that has arrived since the lookup
+            stable[place] = min(stable[place], latest[place])
     bounds = {
         place: PartitionBounds(
             start=starts[place],

@@ -50,12 +50,12 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import hash_rewind
 from sluice.plan.replay.planning.delivery import explain_missing_confirmation
 from sluice.plan.replay.rewind import advance_approval, new_group_offsets
+from sluice.plan.replay.rewind.active_clients import ActiveClients, find_members
 from sluice.plan.replay.rewind.descriptions import find_only_skip
 from sluice.plan.replay.rewind.new_group_offsets import (
     RewindInput,
     RewindPlan,
     RewindPlanResult,
-    describe_busy_group,
     rewind_partitions,
 )
 from sluice.plan.replay.rewind.plan_status import describe_rewind, rewind_status
@@ -66,6 +66,7 @@ from sluice.plan.replay.rewind.status_messages import (
     explain_expired_request,
     refuse_busy_group,
     report_rewind_cancelled,
+    report_rewind_impossible,
     report_rewind_planned,
     report_rewind_refused,
     report_rewound,
@@ -167,9 +168,9 @@ def _review_advance_plan(job: ReplayJob, state: _ObservedRewind, now: datetime) 
     return replace(state, warnings=(advance_approval.warn_of_replaced_plan(plan.hash, why),))
 
 
-def _find_reusable_plan(state: _ObservedRewind) -> RewindPlan | None:
+def _find_reusable_plan(job: ReplayJob, state: _ObservedRewind) -> RewindPlan | None:
     """The plan in the ledger, if it still fits the group and may be carried out."""
-    stored = _find_current_plan(state.entry, RewindState.PLANNED, state.observed)
+    stored = _find_current_move(job, state)
     if stored is None:
         return None
     was_made_in_advance = bool(stored.targets)
@@ -185,24 +186,24 @@ def _needs_advance_plan(job: ReplayJob, state: _ObservedRewind, needed: int) -> 
     if not advance_approval.has_fixed_target(job.spec.rewind):
         return False
     # A plan from while the group was empty keeps its approvals as long as the members commit nothing.
-    stored = _find_current_plan(state.entry, RewindState.PLANNED, state.observed)
+    stored = _find_current_move(job, state)
     return stored is None or bool(stored.targets) or not advance_approval.is_approved(job, stored, needed)
 
 
-def _describe_active_clients(job: ReplayJob, state: _ObservedRewind, now: datetime) -> str | None:
+def _describe_active_clients(job: ReplayJob, state: _ObservedRewind, now: datetime) -> ActiveClients | None:
     """Describe the group's members, or other clients that commit its offsets; None if there are neither.
 
     Clients that aren't members are noticed because the offsets have moved since the stored plan. A plan with
     ``targets`` was made in advance, while the group still had members.
     """
     observed = state.observed
-    members = describe_busy_group(observed.group, observed.members)
+    members = find_members(observed.group, observed.members)
     plan = state.entry.plan if state.entry else None
     if members is not None or plan is None:
         return members
     if plan.targets and job.status.phase is not ReplayPhase.PLANNED:
         return None  # the members may have committed since that plan
-    return new_group_offsets.explain_moving_group(plan, observed.positions, now)
+    return new_group_offsets.find_other_clients(plan, observed.positions, now)
 
 
 async def _add_next_record(report: ReplayReport, state: _ObservedRewind) -> ReplayReport:
@@ -291,7 +292,7 @@ class RewindSteps:
             return report_undone(last.plan, last.at)
         why = await explain_restored_rewind(self._context, admin, job, entries, wanted)
         if why is not None:
-            return report_rewind_refused(job, why)
+            return report_rewind_impossible(job, why)
 
         done = entries.done
         if done is not None and done.plan is not None:
@@ -312,7 +313,7 @@ class RewindSteps:
                 f"its entry is missing from ledger topic {LEDGER}, so Sluice doesn't know the group's previous offsets "
                 "(you can still move the group to a time or an offset with another Rewind)"
             )
-            return report_rewind_refused(job, missing)
+            return report_rewind_impossible(job, missing)
         if last is not None and last.state is RewindState.CANCELLED:
             return report_rewind_cancelled(job, last.uid, last.at)
         if wanted.gives_up:
@@ -359,6 +360,8 @@ class RewindSteps:
         Kafka only lets Sluice move the offsets of a group without members. So that the consumers needn't be stopped
         while people decide, a Rewind can have an advance plan, which is made and approved while they still run.
         """
+        if new_group_offsets.has_passed_goal(job.spec.rewind, state.observed):
+            return await self._settle_without_moves(job, state)
         why = self._explain_abandoned_request(job, state)
         if why is not None:
             return report_rewind_refused(job, why)
@@ -376,15 +379,32 @@ class RewindSteps:
             return await self._wait_for_members(job, state, active_clients)
         return await self._settle_final_plan(job, state, active_clients)
 
+    async def _settle_without_moves(self, job: ReplayJob, state: _ObservedRewind) -> RewindMove | ReplayReport:
+        """Finish a skip that the group has made needless, so that nobody approves it or stops the consumers for it.
+
+        The group's offsets keep changing, so its plan would be outdated by the next reconciliation.
+        """
+        plan = await self._make_plan(job, state, new_group_offsets.plan_rewind)
+        if isinstance(plan, ReplayReport):
+            return plan
+        objection = await self._check_plan(job, plan)
+        if objection is not None:
+            return objection
+        if job.spec.dry_run:
+            return report_rewind_planned(job, plan, self._context.clock())
+        entry = self._build_entry(job, RewindState.PLANNED, plan)
+        await state.ledger.write(entry)
+        return RewindMove(self._context, state.admin, state.ledger, entry, plan, state.observed)
+
     async def _settle_final_plan(
-        self, job: ReplayJob, state: _ObservedRewind, active_clients: str | None
+        self, job: ReplayJob, state: _ObservedRewind, active_clients: ActiveClients | None
     ) -> RewindMove | ReplayReport:
         """Return the offset commit if an earlier reconciliation has stored and reported its plan, or else a report.
 
         A new plan is only written to the ledger and reported, and a later reconciliation carries it out. The plan of a
         dry run is only reported, with a warning about the ``active_clients``.
         """
-        stored_plan = _find_reusable_plan(state)
+        stored_plan = _find_reusable_plan(job, state)
         plan = stored_plan or await self._make_plan(job, state, new_group_offsets.plan_rewind)
         if isinstance(plan, ReplayReport):  # no plan could be made
             return plan
@@ -409,7 +429,7 @@ class RewindSteps:
             return None
         return advance_approval.explain_abandoned_plan(job, plan, self._context.clock())
 
-    async def _wait_for_members(self, job: ReplayJob, state: _ObservedRewind, who: str) -> ReplayReport:
+    async def _wait_for_members(self, job: ReplayJob, state: _ObservedRewind, who: ActiveClients) -> ReplayReport:
         """Report that the Rewind waits for the clients that ``who`` describes, or refuse it if it may not wait longer.
 
         If the Rewind needs approvals, a plan is made in advance where possible, so that people can approve it while the
@@ -472,7 +492,7 @@ class RewindSteps:
             return ReplayReport()  # a new control request came in meanwhile
         return None
 
-    def _warn_of_waits(self, job: ReplayJob, plan: RewindPlan, who: str | None) -> list[ReplayWarning]:
+    def _warn_of_waits(self, job: ReplayJob, plan: RewindPlan, who: ActiveClients | None) -> list[ReplayWarning]:
         """A dry run's warnings about the members and the approvals that the Rewind would wait for."""
         needed = self._waits.count_approvals(job, plan.topic_ids)
         if who is None:
@@ -511,7 +531,7 @@ class RewindSteps:
         if why is not None:
             return report_rewind_refused(job, why)
         observed = await observe_for_undo(admin, done, found)
-        active_clients = describe_busy_group(observed.group, observed.members)
+        active_clients = find_members(observed.group, observed.members)
         if active_clients is not None:
             return self._waits.report(job, active_clients, done.topic_ids) or refuse_busy_group(job, active_clients)
         plan = _find_current_plan(entry, RewindState.UNDOING, observed)
@@ -540,9 +560,20 @@ class RewindSteps:
         return RewindEntry(ledger_key_of(job), state, job.uid, plan, now, hash_rewind(job.spec.rewind))
 
 
-def _find_current_plan(entry: RewindEntry | None, state: RewindState, observed: RewindInput) -> RewindPlan | None:
+def _find_current_move(job: ReplayJob, state: _ObservedRewind) -> RewindPlan | None:
+    """The Rewind's own plan in the ledger, if nothing has changed since and it has the requested direction."""
+    rewind = job.spec.rewind
+    plan = _find_current_plan(state.entry, RewindState.PLANNED, state.observed, only_forward=rewind.only_forward)
+    return plan if plan is not None and new_group_offsets.fits_direction(rewind, plan) else None
+
+
+def _find_current_plan(
+    entry: RewindEntry | None, state: RewindState, observed: RewindInput, *, only_forward: bool = False
+) -> RewindPlan | None:
     """The plan of an entry in this state, if nothing has changed since."""
     if entry is None or entry.state is not state or entry.plan is None:
         return None
-    right = new_group_offsets.is_plan_current(entry.plan, observed.positions, observed.bounds, observed.topics)
+    right = new_group_offsets.is_plan_current(
+        entry.plan, observed.positions, observed.bounds, observed.topics, only_forward=only_forward
+    )
     return entry.plan if right else None

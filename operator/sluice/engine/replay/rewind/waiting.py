@@ -11,18 +11,18 @@ from sluice.api.objects import Key, ReplayJob
 from sluice.engine.replay.approval import count_needed_approvals
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.replay.rewind.active_clients import ActiveClients, find_members
 from sluice.plan.replay.rewind.advance_approval import (
     find_approval_end,
     has_fixed_target,
     has_unused_break_glass,
     warn_of_approvals,
 )
-from sluice.plan.replay.rewind.new_group_offsets import describe_busy_group
 from sluice.plan.replay.rewind.status_messages import UNDOABLE, find_wait_end, report_busy_group
 from sluice.plan.replay.status_messages import ReplayReport
 
 _RECHECK_AFTER: Final = timedelta(minutes=1)
-"""A change that an approval doesn't cover has to be noticed while the consumers still run."""
+"""A change that an approval doesn't cover, or that makes a skip needless, has to be noticed before the stop."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class MemberWaits:
             return 0
         return count_needed_approvals(self._context, job, topics)
 
-    def report(self, job: ReplayJob, who: str, topics: Collection[str]) -> ReplayReport | None:
+    def report(self, job: ReplayJob, who: ActiveClients, topics: Collection[str]) -> ReplayReport | None:
         """Report the wait of a Rewind that has just checked its group; None if there is no time left."""
         self._checks[job.key] = _LastGroupCheck(job.uid, self._context.clock(), topics)
         return self._report(job, who, topics)
@@ -59,15 +59,15 @@ class MemberWaits:
             return None
         name = job.spec.rewind.group
         group = (await admin.describe_groups([name]))[name]
-        active_clients = describe_busy_group(group, await admin.group_members(group))
+        active_clients = find_members(group, await admin.group_members(group))
         return None if active_clients is None else self._report(job, active_clients, last.topics)
 
     def _is_check_due(self, job: ReplayJob, last: _LastGroupCheck) -> bool:
         if self._context.clock() - last.at < _RECHECK_AFTER or not has_fixed_target(job.spec.rewind):
             return False
-        return self.count_approvals(job, last.topics) > 0
+        return job.spec.rewind.only_forward or self.count_approvals(job, last.topics) > 0
 
-    def _report(self, job: ReplayJob, who: str, topics: Collection[str]) -> ReplayReport | None:
+    def _report(self, job: ReplayJob, who: ActiveClients, topics: Collection[str]) -> ReplayReport | None:
         now = self._context.clock()
         until = find_wait_end(job, now)
         if now >= until:

@@ -10,7 +10,7 @@ from sluice.api.objects import Body
 from sluice.api.user import USER_NAME
 from sluice.plan.importing.conversion import Conversion, imported_manifest, object_names
 from sluice.plan.importing.from_strimzi import QUOTAS
-from sluice.plan.importing.old_cluster import OldCluster, build_full_access, name_principal
+from sluice.plan.importing.old_cluster import FULL_ACCESS, OldCluster, build_full_access, name_principal
 from sluice.plan.importing.strimzi_cluster.report import NOT_NEEDED, FieldOutcome, FieldReport
 from sluice.plan.importing.strimzi_fields import StrimziFields
 from sluice.plan.importing.strimzi_objects import get_part
@@ -64,7 +64,10 @@ def _read_default_quotas(kafka: StrimziFields, report: FieldReport) -> dict[str,
     for name in QUOTAS:
         if (limit := quotas.take_number(name)) is not None:
             limits[name] = limit
-            difference = "Sluice has no default quotas, so each converted User has them. Set them on later Users too"
+            difference = (
+                "Sluice has no default quotas, so each converted User has these values unless it sets its own. Set them"
+                " on later Users too"
+            )
             report.add(FieldOutcome.DIFFERENT, quotas, name, difference)
     return limits
 
@@ -75,8 +78,9 @@ def build_anonymous_user(old: OldCluster, name: str, cluster: str, conversion: C
     if old.allows_everything(_ANONYMOUS):
         spec["acls"] = build_full_access(has_credentials=False)
         conversion.notes.append(
-            f"clients without authentication act as User {name}, which may do everything with topics, groups and"
-            " transactional ids. They can't change ACLs, passwords or the cluster's settings"
+            f"clients without authentication act as User {name}, which {FULL_ACCESS}. These clients also can't"
+            " read Kafka's internal topics, so a lag monitor that reads __consumer_offsets needs a User with"
+            " credentials"
         )
     else:
         conversion.stops.append(
@@ -119,10 +123,7 @@ def build_super_users(
         }
         manifests.append(_build_user(name, login, cluster, spec, old.quotas))
         if has_certificate:
-            difference = (
-                f"User {name} may do everything with topics, groups and transactional ids, but can't change the cluster"
-            )
-            report.add_path(FieldOutcome.DIFFERENT, kafka.owner, path, difference)
+            report.add_path(FieldOutcome.DIFFERENT, kafka.owner, path, f"User {name} {FULL_ACCESS}")
         else:
             advice = (
                 f"the super user {principal} has no KafkaUser in the input, so User {name} gets a new password. To keep"

@@ -72,5 +72,5 @@ def _read_watched_namespace(spec: StrimziFields, operator: str, report: FieldRep
         return None
     fields = operators.inside(operator)
     namespace = fields.take_text("watchedNamespace")
-    report.add(FieldOutcome.HARMLESS, fields, "watchedNamespace", "the converted objects remain in this namespace")
+    report.add(FieldOutcome.HARMLESS, fields, "watchedNamespace", "used only to place the converted objects")
     return namespace

@@ -10,9 +10,10 @@ from typing import Any, Final
 
 from sluice.manifests import labels
 from sluice.plan.cluster.volumes import quantity_bytes
+from sluice.plan.importing.strimzi_cluster.jvm import convert_jvm
 from sluice.plan.importing.strimzi_cluster.pod_templates import LabelTranslation, convert_pod_template, drop_empty
 from sluice.plan.importing.strimzi_cluster.report import FieldOutcome, FieldReport, copy_marks
-from sluice.plan.importing.strimzi_fields import StrimziFields, UnconvertibleError, format_setting
+from sluice.plan.importing.strimzi_fields import StrimziFields, UnconvertibleError
 from sluice.plan.importing.strimzi_objects import get_part
 
 _BROKER: Final = "broker"
@@ -159,7 +160,7 @@ def _convert_pool(old: _OldPool, name: str, translation: LabelTranslation, repor
             "replicas": old.replicas,
             "storage": _convert_storage(old, report),
             "resources": drop_empty({part: resources.take(part) for part in ("requests", "limits")}),
-            "jvm": _convert_jvm(old.find("jvmOptions")),
+            "jvm": convert_jvm(old.find("jvmOptions"), resources, name, report),
             "template": convert_pod_template(pod, old.find_template(old.container), translation, report),
             "terminationGracePeriodSeconds": _convert_grace_period(pod, report),
         }
@@ -239,29 +240,6 @@ def _convert_deletion(old_pools: Sequence[_OldPool], report: FieldReport) -> str
         advice = "Sluice keeps all volumes of a cluster or none. To delete them all with it, set deletionPolicy: Delete"
         report.add(FieldOutcome.MISSING, claim, "deleteClaim", advice)
     return None
-
-
-def _convert_jvm(jvm: StrimziFields) -> dict[str, Any]:
-    """Convert Strimzi's ``jvmOptions`` to a pool's ``jvm``. Fields that aren't taken here are reported later."""
-    heap = jvm.take_text("-Xmx")
-    if heap is not None and format_setting(jvm.peek("-Xms")) == heap:
-        jvm.take("-Xms")
-    # A size without a unit is in bytes.
-    if heap is not None and heap.isdecimal():
-        heap = f"{int(heap) // 1024}k"
-    switches = jvm.inside("-XX")
-    options = [_format_switch(name, switches.require_text(name)) for name in switches.list_names()]
-    options += [
-        f"-D{entry.require_text('name')}={entry.take_text('value') or ''}" for entry in jvm.each("javaSystemProperties")
-    ]
-    if jvm.take_flag("gcLoggingEnabled", default=False):
-        options.append("-Xlog:gc*:stdout:time")
-    return drop_empty({"heap": heap, "options": options})
-
-
-def _format_switch(name: str, value: str) -> str:
-    sign = {"true": "+", "false": "-"}.get(value.lower())
-    return f"-XX:{sign}{name}" if sign else f"-XX:{name}={value}"
 
 
 def _make_controllers_odd(pools: list[dict[str, Any]], cluster: str, owner: str, report: FieldReport) -> None:

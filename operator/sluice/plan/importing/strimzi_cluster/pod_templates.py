@@ -60,7 +60,9 @@ def _convert_variables(container: StrimziFields, report: FieldReport) -> list[di
         name = variable.require_text("name")
         fields = {key: variable.take(key) for key in variable.list_names()}
         if name in OWN_VARIABLES or name.startswith(_FOREIGN_VARIABLES):
-            advice = "Sluice's image doesn't accept this variable. Use the pool's jvm, or config"
+            advice = (
+                "this variable is reserved for Sluice, or only Strimzi's image reads it. Use the pool's jvm, or config"
+            )
             report.add_path(FieldOutcome.MISSING, variable.owner, variable.path, advice)
         else:
             variables.append(fields)

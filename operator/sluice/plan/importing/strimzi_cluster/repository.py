@@ -10,7 +10,7 @@ from sluice.api.objects import Body
 from sluice.manifests import labels
 from sluice.manifests.names import clients_ca_secret
 from sluice.plan.importing.conversion import Conversion, object_names
-from sluice.plan.importing.from_strimzi import convert_topics_and_users
+from sluice.plan.importing.from_strimzi import convert_topics_and_users, describe_rejected_users
 from sluice.plan.importing.old_cluster import OldCluster
 from sluice.plan.importing.strimzi_cluster.access import build_anonymous_user, build_super_users, read_old_cluster
 from sluice.plan.importing.strimzi_cluster.listeners import ConvertedListeners, convert_listeners
@@ -87,6 +87,8 @@ def convert_repository(
     topics_and_users = place_topics_and_users(objects.topics_and_users, spec, namespaces, report)
     convert_topics_and_users(topics_and_users, cluster, None, home, old_cluster, conversion)
     _avoid_old_secrets(conversion, old_cluster)
+    if not old_cluster.has_authorizer:
+        conversion.rejections += describe_rejected_users(users)
     _report_missing_users(users, conversion)
     _report_missing_logins(listeners, conversion)
     _allow_other_namespaces(conversion, home)

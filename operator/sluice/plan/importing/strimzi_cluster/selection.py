@@ -73,7 +73,8 @@ def select_cluster(documents: Iterable[Any], chosen: str | None, report: Convers
 
 def _keep_convertible(bodies: Iterable[Body], report: Conversion) -> list[Body]:
     """The objects of the Strimzi kinds that Sluice converts. All other objects are added to the ``report``."""
-    kept, others = [], []
+    kept = []
+    others_by_kind: dict[str, dict[str, None]] = {}
     for body in bodies:
         kind, called = str(body.get("kind")), name_object(body)
         is_of_strimzi = str(body.get("apiVersion")).partition("/")[0] in STRIMZI_GROUPS
@@ -94,9 +95,10 @@ def _keep_convertible(bodies: Iterable[Body], report: Conversion) -> list[Body]:
         elif _contains_strimzi_object(body):
             report.left_out.append(f"{called}: it contains Strimzi's objects. Render it, and convert the output")
         else:
-            others.append(called)
-    if others:
-        report.ignored.append(f"other kinds: {', '.join(dict.fromkeys(others))}")
+            others_by_kind.setdefault(kind, {})[called] = None
+    if others_by_kind:
+        examples = [join_some(list(others), 2) for others in others_by_kind.values()]
+        report.ignored.append(f"other kinds: {', '.join(examples)}")
     return kept
 
 

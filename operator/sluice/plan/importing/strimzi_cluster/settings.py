@@ -83,13 +83,16 @@ def convert_config(root: StrimziFields, brokers: int, report: FieldReport) -> di
             f"{fields.owner}: default.replication.factor is {minimum} instead of 1, because Sluice requires at least"
             " as many replicas as min.insync.replicas"
         )
-    defaults = dict(_OLD_DEFAULTS)
-    if may_be_before_kafka_4(root):
-        defaults[_FUTURE_LIMIT] = _NO_LIMIT
-    if added := {key: value for key, value in defaults.items() if key not in config}:
+    if added := {key: value for key, value in _OLD_DEFAULTS.items() if key not in config}:
         report.conversion.notes.append(
             f"{fields.owner}: config also has the defaults that the old brokers used: "
             + ", ".join(f"{key}={value}" for key, value in added.items())
+        )
+    if may_be_before_kafka_4(root) and _FUTURE_LIMIT not in config:
+        added[_FUTURE_LIMIT] = _NO_LIMIT
+        report.conversion.notes.append(
+            f"{fields.owner}: config has no limit in {_FUTURE_LIMIT}, so that brokers accept records with timestamps in"
+            " the future, as they did by default before Kafka 4"
         )
     return config | added | _limit_minimums(config, brokers)
 

@@ -56,7 +56,8 @@ _ADVICE: Final = (
     (
         r".*\.(metricsConfig|jmxOptions)|spec\.jmxTrans",
         _MISSING,
-        "every node serves Prometheus metrics on port 9404, under other names. Adapt your dashboards and alerts",
+        "every node serves Prometheus metrics on port 9404, with the names of Strimzi's metrics reporter, which differ"
+        " from those of the JMX exporter. Check your dashboards and alerts",
     ),
     (
         r"spec\.kafkaExporter",
@@ -77,15 +78,19 @@ _ADVICE: Final = (
     ),
     (
         r".*\.(livenessProbe|readinessProbe)",
-        _MISSING,
+        _HARMLESS,
         "Sluice sets its own probes. If nodes need long to start, set the pool's startupTimeoutSeconds",
     ),
     (r"spec\.\w+\.image", _MISSING, "Sluice needs its own broker image. To add plugins, build on it and set image"),
     (r"spec\.kafka\.tieredStorage", _MISSING, "all records are stored on the brokers' volumes: check storage.size"),
+    (
+        r"spec\.kafka\.quotas\.controllerMutationRate",
+        _MISSING,
+        "Sluice has no such quota. To restrict who creates or deletes topics, use the Users' acls",
+    ),
     (r"spec\.kafka\.quotas.*", _MISSING, "set quotas on each User. Against full disks, set storage.growTo"),
     (r"spec\.kafka\.rack\..*", _MISSING, "to assign racks, set zones or rack on each node pool"),
     (r".*\.logging(\..*)?", _MISSING, "set the levels of Kafka's loggers in logging.levels"),
-    (r".*\.jvmOptions\.-Xms", _MISSING, "Sluice starts a node with its full heap, which jvm.heap sets"),
     (r".*\.jvmOptions\..*", _MISSING, "add the Java options that you need to the pool's jvm.options"),
     (r".*\.storage\..*", _MISSING, "all nodes of a pool have the same storage. Use a pool for each storage class"),
     (r".*\.podDisruptionBudget", _MISSING, "Sluice manages the PodDisruptionBudgets itself"),

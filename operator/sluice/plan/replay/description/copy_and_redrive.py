@@ -11,6 +11,7 @@ from sluice.api.replay_plan import ReplayPlan, TopicPlan
 from sluice.api.replay_redrive import Destination, OnUnroutable, Redrive
 from sluice.api.replay_selection import Provenance
 from sluice.api.replay_target import Target, TargetPartitioning
+from sluice.plan.offset_ranges import NO_OFFSETS
 from sluice.plan.plan_description import PlanDescription, PlanFact, PlanTable
 from sluice.plan.replay.description import schemas, selection
 from sluice.plan.replay.description.request import (
@@ -19,6 +20,7 @@ from sluice.plan.replay.description.request import (
     describe_topic_ids,
     name_cluster,
 )
+from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
 from sluice.plan.text import format_count, format_occurrences, join_some
 from sluice.plan.times import format_duration
@@ -50,7 +52,7 @@ def _describe_reading(spec: ReplayJobSpec, plan: ReplayPlan | None) -> Iterator[
     yield from selection.describe_range(spec.source)
     if plan is not None:
         yield from selection.describe_planned_times(spec.source.range, plan)
-    yield from selection.describe_filters(spec)
+    yield from selection.describe_filters(spec, plan)
 
 
 def _describe_writing(spec: ReplayJobSpec, plan: ReplayPlan | None) -> Iterator[PlanFact]:
@@ -84,7 +86,8 @@ def _describe_target(target: Target) -> Iterator[PlanFact]:
 def _describe_redrive(redrive: Redrive) -> Iterator[PlanFact]:
     limit = f"each replayed at most {format_occurrences(redrive.max_replays)}"
     verb = "skips" if redrive.on_unroutable is OnUnroutable.SKIP else "fails at"
-    yield PlanFact("Dead letters", f"format {redrive.format.value}, {limit}; the Redrive {verb} one from another topic")
+    text = f"format {redrive.format.value}, {limit}; the Redrive {verb} one from another topic"
+    yield PlanFact("Dead letters", text, is_background=redrive.on_unroutable is not OnUnroutable.SKIP)
     receivers = "every group that reads a target receives the records, not only the one that failed"
     yield PlanFact("Consumers", receivers, is_background=True)
 
@@ -97,7 +100,7 @@ def _describe_routes(redrive: Redrive | None, plan: ReplayPlan | None) -> Iterat
     for destination in planned or ():
         placements[destination.origin, destination.target] = f", {_describe_placement(destination)}"
     for (origin, target), placement in placements.items():
-        yield PlanFact("Route", f"dead letters of {origin} go to {target}{placement}")
+        yield PlanFact("Route", f"dead letters of {origin} go to {target}{placement}", is_background=origin == target)
 
 
 def _describe_placement(destination: Destination) -> str:
@@ -132,7 +135,11 @@ def _describe_frozen_parts(spec: ReplayJobSpec, plan: ReplayPlan) -> Iterator[Pl
         yield PlanFact("Partitioner", f"{partitioner.value} in {target}")
     offsets = f"{format_count(plan.offsets, 'offset')} in {format_count(len(plan.partitions), 'partition')}"
     yield PlanFact("Size", f"at most {format_count(plan.offsets, 'record')} ({offsets})", is_background=True)
-    yield from describe_topic_ids(_list_topic_ids(spec, plan))
+    if not spec.dry_run:  # the ids show what an approval covers, and nobody approves a dry run
+        yield from describe_topic_ids(_list_topic_ids(spec, plan))
+    if plan.gaps:  # the table has room for only a few
+        gaps = "; ".join(f"offsets {ranges} of partition {number}" for number, ranges in plan.gaps.items())
+        yield PlanFact("Left out", gaps, is_background=True)
 
 
 def _describe_frozen_topic(source: str, target: str, plan: ReplayPlan | TopicPlan) -> Iterator[PlanFact]:
@@ -158,16 +165,21 @@ def _list_topic_ids(spec: ReplayJobSpec, plan: ReplayPlan) -> Iterator[tuple[str
 
 def _build_table(spec: ReplayJobSpec, plan: ReplayPlan) -> PlanTable:
     partitions = plan.partitions
+    gaps_by_number = read_gaps(plan)
+    gaps = [gaps_by_number.get(partition.partition, NO_OFFSETS) for partition in partitions]
     columns = {
         "Topic": [partition.topic or "" for partition in partitions],
         "Partition": [str(partition.partition) for partition in partitions],
         "Start": [f"{partition.start:,}" for partition in partitions],
         "End": [f"{partition.end:,}" for partition in partitions],
-        "Offsets": [f"{partition.end - partition.start:,}" for partition in partitions],
+        "Left out": [join_some(str(some).split(",")) for some in gaps],
+        "Offsets": [f"{part.end - part.start - some.count:,}" for part, some in zip(partitions, gaps, strict=True)],
         "Worker": [str(shard) for shard in plan.shards.values()],
     }
     if not any(columns["Topic"]):
         del columns["Topic"]
+    if not any(gaps):
+        del columns["Left out"]
     if spec.mode is Mode.DISMISS:
         del columns["Worker"]
     return PlanTable(tuple(columns), tuple(zip(*columns.values(), strict=True)))

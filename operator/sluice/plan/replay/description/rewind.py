@@ -50,7 +50,15 @@ def _describe_request(rewind: Rewind) -> Iterator[PlanFact]:
     yield PlanFact("Moves to", describe_bound(rewind.to))
     topics = "; ".join(map(_describe_topic, rewind.topics))
     yield PlanFact("Topics", topics or "all topics in which the group has a committed offset")
-    yield PlanFact("Direction", "back only" if rewind.only_back else "back or forward, so records may be skipped")
+    yield PlanFact("Direction", _describe_direction(rewind))
+
+
+def _describe_direction(rewind: Rewind) -> str:
+    if rewind.only_back:
+        return "back only"
+    if rewind.only_forward:
+        return "forward only, so records may be skipped, but none is read again"
+    return "back or forward, so records may be skipped"
 
 
 def _describe_topic(entry: RewindTopic) -> str:

@@ -14,8 +14,11 @@ from sluice.api.replay_range import Range
 from sluice.api.replay_selection import HeaderSelection, KeySelection, Selection, SkipPresent, SkipPresentBy
 from sluice.api.replay_source import Source
 from sluice.plan.plan_description import PlanFact
+from sluice.plan.replay.chosen_positions import collect_offsets, format_positions
 from sluice.plan.replay.description.request import describe_bound, format_instant, list_all_partitions
+from sluice.plan.replay.planning.gaps import count_with_gaps
 from sluice.plan.replay.planning.range_warnings import describe_unread_offsets
+from sluice.plan.text import format_count
 
 _ON_ERROR: Final = {
     OnError.FAIL: "the replay fails",
@@ -26,6 +29,9 @@ _ON_ERROR: Final = {
 
 def describe_range(source: Source) -> Iterator[PlanFact]:
     """The range that was requested, with its exceptions for single topics and partitions."""
+    if source.positions is not None:
+        yield PlanFact("Positions", ", ".join(format_positions(collect_offsets(source.positions))))
+        return
     common = source.range
     yield PlanFact("Range", _describe_bounds(common))
     for topic in source.topics or ():
@@ -71,9 +77,15 @@ def _describe_times(start: datetime | None, end: datetime | None) -> str:
     return f"from {first} up to, but not including, {format_instant(end)}"
 
 
-def describe_filters(spec: ReplayJobSpec) -> list[PlanFact]:
+def describe_filters(spec: ReplayJobSpec, plan: ReplayPlan | None) -> list[PlanFact]:
     """The conditions that a record in the range must meet, or the statement that there are none."""
-    return list_filters(spec) or [PlanFact("Records", "all records in the range")]
+    if spec.source.positions is not None:
+        return [PlanFact("Records", "only the waiting dead letters at these positions")]
+    records = "all records in the range"
+    if plan is not None and plan.gaps:
+        left_out = format_count(count_with_gaps(plan) - plan.offsets, "offset")
+        records += f", except at {left_out} that the plan leaves out"
+    return list_filters(spec) or [PlanFact("Records", records)]
 
 
 def list_filters(spec: ReplayJobSpec) -> list[PlanFact]:

@@ -15,6 +15,7 @@ from typing import Any, Final
 from sluice.api.choices import OnError
 from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_plan import PartitionRange, Place, ReplayPlan, TopicPlan
+from sluice.plan.offset_ranges import NO_OFFSETS
 from sluice.plan.replay.expression_rules_version import choose_rules, warn_of_other_rules
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning.earlier_replays import (
@@ -31,6 +32,7 @@ from sluice.plan.replay.planning.earlier_replays import (
     uncovered_ranges,
 )
 from sluice.plan.replay.planning.frozen_plan import PlanResult, topic_plans, with_plan_hash
+from sluice.plan.replay.planning.gaps import read_gaps, with_gaps
 from sluice.plan.replay.planning.range_warnings import is_range_warning
 from sluice.plan.stored_warnings import (
     read_warnings,
@@ -187,12 +189,10 @@ def _plan_continuation(
         uncopied: one range for each partition of ``range_plan``.
     """
     partitions = _narrow_partitions(range_plan, uncopied, spec.parallelism)
-    offsets = sum(partition.end - partition.start for partition in partitions)
     previous_plan = _find_latest(runs).plan
     changed: dict[str, Any] = {
         "from_time": range_plan.from_time,
         "to_time": range_plan.to_time,
-        "offsets": offsets,
         "partitions": partitions,
         # Keys stay with the partitions that they were sent to, though there may be more by now.
         "target_partitions": previous_plan.target_partitions,
@@ -202,12 +202,17 @@ def _plan_continuation(
     if full_plan.topics is not None:
         changed["topics"] = _continue_topics(full_plan.topics, topic_plans(spec, previous_plan), uncopied)
 
-    copied_offsets = range_plan.offsets - offsets
+    gaps = read_gaps(full_plan)
+    for number, earlier_gaps in read_gaps(range_plan).items():
+        gaps[number] = gaps.get(number, NO_OFFSETS) | earlier_gaps
+    continued = with_gaps(full_plan.model_copy(update=changed), gaps)  # which also counts its offsets
+
+    copied_offsets = range_plan.offsets - continued.offsets
     warnings = [_explain_continuation(own, copied_offsets, range_plan.offsets, runs)]
     warnings += _merge_warnings(full_plan, range_plan)
     if any(run.offsets and run.plan.expression_rules != choose_rules(spec) for run in runs):
         warnings.append(warn_of_other_rules())
-    return with_plan_hash(spec, with_warnings(full_plan.model_copy(update=changed), warnings))
+    return with_plan_hash(spec, with_warnings(continued, warnings))
 
 
 def _narrow_partitions(plan: ReplayPlan, uncopied: Sequence[CopiedRange], parallelism: int) -> list[PartitionRange]:

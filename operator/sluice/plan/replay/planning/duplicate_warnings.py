@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.replay.planning.earlier_replays import (
+    CopiedRange,
     EarlierReplay,
     count_common_offsets,
     index_ranges,
     list_ranges,
     pair_ranges,
 )
+from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.range_warnings import quote_first_warning
 from sluice.plan.replay.planning.redrive import describe_targets, is_redrive_from_waiting
 from sluice.plan.stored_warnings import (
@@ -58,6 +61,7 @@ class RepeatFinder:
         self._spec = spec
         self._plan = plan
         self._wanted = index_ranges(list_ranges(plan))
+        self._gaps = read_gaps(plan)
         self._latest: list[tuple[str, str, SharedOffsets]] = []
         """Each with the replay's time and ledger key."""
         self._count = 0
@@ -94,8 +98,9 @@ class RepeatFinder:
         return warnings
 
     def _find_shared_offsets(self, other: EarlierReplay, other_spec: ReplayJobSpec | None) -> SharedOffsets | None:
-        copied = count_common_offsets(self._wanted, other.done)
-        left = count_common_offsets(self._wanted, other.left)
+        other_gaps = read_gaps(other.plan)
+        copied = self._count_shared(other.done, other_gaps, other.handled if other.known else {})
+        left = self._count_shared(other.left, other_gaps, {})
         has_left_out = other.counts.left_out > 0
         if other.known and has_left_out:
             copied = min(copied, other.counts.records)
@@ -104,6 +109,20 @@ class RepeatFinder:
         target = self._shared_targets(other) or describe_targets(self._spec)
         has_filter = other_spec is not None and _has_filter(other_spec)
         return SharedOffsets(other.name, target, other.when, copied, left, other.known, has_left_out, has_filter)
+
+    def _count_shared(self, spans: Iterable[CopiedRange], gaps: RangesByPartition, handled: RangesByPartition) -> int:
+        """The number of the plan's offsets in another replay's ``spans``, without the gaps of both.
+
+        In the partitions for which the other replay has recorded the ``handled`` offsets, only those count.
+        """
+        count = 0
+        for own, other in pair_ranges(self._wanted, spans):
+            if own.overlaps(other):
+                _, number = own.partition
+                shared = OffsetRanges.between(max(own.start, other.start), min(own.end, other.end))
+                shared -= self._gaps.get(number, NO_OFFSETS) | gaps.get(number, NO_OFFSETS)
+                count += (shared & handled.get(number, shared)).count
+        return count
 
     def _shared_targets(self, earlier: EarlierReplay) -> str:
         """Names of the targets that both replays copy the same records to; none where the plan has one topic."""

@@ -18,6 +18,7 @@ from sluice.api.replay_plan import Place, ReplayPlan
 from sluice.api.replay_range import Range
 from sluice.api.replay_redrive import Redrive
 from sluice.api.replay_validation import Validation
+from sluice.plan.offset_ranges import RangesByPartition
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.position.offset_metadata import NOTHING, Counts
 
@@ -106,6 +107,30 @@ def list_replay_variants(namespace: str, name: str, spec: ReplayJobSpec) -> dict
     }
 
 
+class CarriedStart(NamedTuple):
+    """The offsets, by partition, before which no dead letter waited at a restore point, in the restored topic.
+
+    ``own`` applies to groups that share an origin with the replay, and ``common`` to all others.
+    """
+
+    common: Mapping[int, int]
+    own: Mapping[int, int]
+
+    @classmethod
+    def read(cls, stored: Mapping[str, Mapping[str, int]]) -> CarriedStart:
+        """Parse the offsets from a ledger entry; the inverse of `as_json`."""
+        return cls(*({int(number): offset for number, offset in stored[name].items()} for name in cls._fields))
+
+    def as_json(self) -> dict[str, dict[str, int]]:
+        """Serialize the offsets for a ledger entry."""
+        return {name: {str(number): at for number, at in offsets.items()} for name, offsets in self._asdict().items()}
+
+
+def list_origins(plan: ReplayPlan, group_topics: Iterable[str]) -> frozenset[str]:
+    """The topics whose dead letters a Redrive, or the dismissal of a group with these topics, is about."""
+    return frozenset((*group_topics, *(route.origin for route in plan.destinations or ())))
+
+
 @dataclass(frozen=True)
 class EarlierReplay:
     """Another replay from the ledger, with its plan and its progress.
@@ -119,6 +144,7 @@ class EarlierReplay:
         leader_epochs: of its partitions when its range was frozen, in the plan's order.
         from_waiting: its plan starts at the first dead letter that was waiting.
         group_topics: the topics of a dismissal's group.
+        handled: as in `LedgerEntry`, like ``restored`` and ``carried``.
     """
 
     key: str
@@ -134,11 +160,14 @@ class EarlierReplay:
     leader_epochs: tuple[int, ...] = ()
     from_waiting: bool = False
     group_topics: tuple[str, ...] = ()
+    handled: RangesByPartition = field(default_factory=dict, hash=False)
+    restored: bool = False
+    carried: CarriedStart | None = field(default=None, hash=False)
 
     @property
     def origins(self) -> frozenset[str]:
         """The topics whose dead letters a Redrive or a dismissal is about."""
-        return frozenset((*self.group_topics, *(route.origin for route in self.plan.destinations or ())))
+        return list_origins(self.plan, self.group_topics)
 
     @property
     def name(self) -> str:

@@ -30,6 +30,7 @@ from sluice.plan.replay.planning import (
     target_warnings,
 )
 from sluice.plan.replay.planning import target as replay_target
+from sluice.plan.replay.planning.gaps import explain_too_many_gaps, with_gaps
 from sluice.plan.replay.planning.migration_changes import LISTS
 from sluice.plan.replay.planning.plan_input import (
     DEFAULT_MAX_BATCH_BYTES,
@@ -186,6 +187,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
         partitioners=_collect_partitioners(parts) or None,
         **_build_topic_fields(topics),
     )
+    plan = with_gaps(plan, {number: partition.gaps for number, partition in first.partitions.items()})
     plan = with_warnings(plan, warnings)
     batch_limits = [int(topic.target_config.get("max.message.bytes", DEFAULT_MAX_BATCH_BYTES)) for topic in observed]
     return PlanResult(with_plan_hash(spec, plan), None, min(batch_limits))
@@ -360,6 +362,7 @@ def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
         "topics",
         "archive",
         "partitioners",
+        "gaps",
     }
     left_out = {"hash", "planned_at", "warnings", "warning_codes", "partitions", "sharing", "expression_rules"}
     left_out |= {name for name in newer_fields if not getattr(plan, name)}
@@ -447,6 +450,8 @@ def _explain_refusal(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
 
 def explain_large_plan(plan: ReplayPlan) -> str | None:
     """The reason that a plan is too large to store, in a sentence; None if it fits."""
+    if why := explain_too_many_gaps(plan):
+        return why
     size = len(plan.model_dump_json(by_alias=True, exclude_none=True)) + _POSITION_BYTES * len(plan.partitions)
     if size + _OTHER_BYTES <= _OBJECT_BYTES:
         return None
@@ -466,8 +471,9 @@ def _explain_small_dead_letter_topic(observed: PlanInput, wanted: Sequence[int])
     if highest < len(topic.partitions):
         return None
     return (
-        f"topic {topic.name} needs at least {highest + 1} partitions (it has {len(topic.partitions)}), "
-        f"because invalid records keep their partition number, and partition {highest} of "
+        f"topic {topic.name} needs at least {highest + 1} partitions (it has {len(topic.partitions)}): add "
+        "partitions, or choose another topic for the invalid records. They keep their "
+        f"partition number, and partition {highest} of "
         f"{observed.source.name} is copied"
     )
 

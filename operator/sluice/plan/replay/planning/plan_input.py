@@ -11,6 +11,7 @@ from sluice.api.replay_plan import PlannedArchive
 from sluice.plan.archive.commits import Gap
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TransactionDescription
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.range_end import RangeTail
 from sluice.plan.replay.planning.residency import ANYWHERE, RegionBoundary
@@ -71,6 +72,7 @@ class SourcePartition:
         redriven: the offset up to which other Redrives have read; set only if the range starts there.
         first_dated: the offset of the first record with a timestamp; set only if earlier records were deleted, and
             ``from_time`` is behind ``earliest``.
+        gaps: the offsets after ``redriven`` whose dead letters aren't waiting either.
     """
 
     earliest: int
@@ -83,6 +85,7 @@ class SourcePartition:
     future: int | None = None
     redriven: int | None = None
     first_dated: int | None = None
+    gaps: OffsetRanges = NO_OFFSETS
     has_undated: bool = False
 
 

@@ -11,7 +11,6 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_needs import NO_DEAD_LETTERS_THERE, ONTO_ITSELF
 from sluice.api.replay_plan import ReplayPlan
-from sluice.api.replay_range import From, Range, Start
 from sluice.api.replay_redrive import Destination
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.plan.kafka_types import TopicDescription
@@ -60,9 +59,9 @@ def is_redrive_from_waiting(spec: ReplayJobSpec) -> bool:
 def starts_at_first_waiting(spec: ReplayJobSpec, plan: ReplayPlan) -> bool:
     """Whether a Redrive's plan shows that no dead letter waited before its start, in each of its partitions.
 
-    With a selection, the plan may start behind dead letters that an earlier spec of the ReplayJob has left out.
+    With a selection or times, it may start behind dead letters that an earlier spec of the ReplayJob has left out.
     """
-    if spec.select is not None or spec.exclude_replayed:
+    if spec.select is not None or spec.exclude_replayed or any(map(plan.has_times, plan.partitions)):
         return False
     return all(starts_at_waiting(spec.source.range, part.partition) for part in plan.partitions)
 
@@ -120,21 +119,16 @@ def warn_of_other_targets(spec: ReplayJobSpec) -> list[ReplayWarning]:
     """A warning that dead letters stop waiting although their origins don't get them; empty if all go back."""
     routes = spec.redrive.topics if spec.mode is Mode.REDRIVE else []
     elsewhere = {route.origin: route.goes_to for route in routes if route.goes_to != route.origin}
-    if not elsewhere:
-        return []
-    is_whole_range = spec.source.range in (Range(), Range(from_=Start(at=From.WAITING)))
-    may_skip_some = bool(spec.select or spec.exclude_replayed) or not is_whole_range
-    return [warn_of_sending_elsewhere(elsewhere, may_skip_some=may_skip_some)]
+    return [warn_of_sending_elsewhere(elsewhere)] if elsewhere else []
 
 
 @warning_sentence(WarningCode.SENT_ELSEWHERE)
-def warn_of_sending_elsewhere(targets_by_origin: Mapping[str, str], *, may_skip_some: bool) -> str:
+def warn_of_sending_elsewhere(targets_by_origin: Mapping[str, str]) -> str:
     """Dead letters go to another topic than their origin."""
     routes = [f"of {origin} to {target}" for origin, target in targets_by_origin.items()]
-    unless = ", unless this Redrive skips some of them" if may_skip_some else ""
     return (
         f"this Redrive sends the dead letters {join_some(routes)}, and not back to the topic that they came "
-        f"from. Afterwards they no longer count as waiting{unless}. To also send them to their original topic, "
+        f"from. Afterwards they no longer count as waiting. To also send them to their original topic, "
         "create another Redrive whose range starts at their offsets instead of at Waiting"
     )
 

@@ -1,7 +1,8 @@
-"""The start ``Waiting``: in each partition, the first dead letter that no Redrive has read and nobody has given up.
+"""The waiting dead letters: those that no Redrive has handled, and that nobody has given up.
 
-A Redrive has read a dead letter if it has sent it, or has found that it can't be sent. One that a selection or a range
-by time may have passed over still waits, and so do all behind it, since a range has no gaps.
+A Redrive has handled a dead letter if it has sent it, or has found that it can't be sent. One that a filter or a range
+by time has passed over still waits. So do all dead letters of a partition for which such a Redrive hasn't recorded the
+offsets that it handled. The start ``Waiting`` is the first waiting offset, and later ones that don't wait are *gaps*.
 
 A dismissal or a Redrive from ``Waiting`` also shows that nothing waited before its start. So ``Waiting`` never goes
 back, even if the progress of a still earlier Redrive is no longer known.
@@ -9,14 +10,17 @@ back, even if the progress of a still earlier Redrive is no longer known.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from sluice.api.objects import Key
 from sluice.api.replay_plan import ReplayPlan
+from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.replay.planning.earlier_replays import NO_ID, EarlierReplay
+from sluice.plan.replay.planning.gaps import list_planned_offsets, read_gaps
 from sluice.plan.stored_warnings import find_warnings
-from sluice.plan.text import format_count, join_some
+from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
 
 _MOST_TAKERS: Final = 3
@@ -38,11 +42,15 @@ class _Span(NamedTuple):
 
 
 class _Skipper(NamedTuple):
-    """A Redrive that has sent some dead letters of ``spans``, and has skipped others as unroutable."""
+    """A Redrive that has sent some dead letters of ``spans``, and has skipped others as unroutable.
+
+    ``bounds`` are the offsets that it has read, including gaps and those that it didn't select.
+    """
 
     at: str
     name: str
     spans: list[_Span]
+    bounds: list[_Span]
     origins: frozenset[str]
     sent: int
     skipped: int
@@ -54,7 +62,7 @@ def reads_dead_letters(plan: ReplayPlan, topic: RedriveSource) -> bool:
 
 
 class WaitingStart:
-    """Finds the first waiting dead letter in each partition, from how far Redrives and dismissals have come."""
+    """Finds the waiting dead letters of each partition, from how far Redrives and dismissals have come."""
 
     def __init__(self, origins: Collection[str], firsts: Mapping[int, int]) -> None:
         """``origins``: the topics whose dead letters are wanted. ``firsts``: the first offsets that can be waiting."""
@@ -65,6 +73,8 @@ class WaitingStart:
         # The unread offsets of each replay that hasn't ended, by the replay's name.
         self._unfinished: dict[str, list[_Span]] = {}
         self._skippers: list[_Skipper] = []
+        # The offsets that each replay from before a restore may have handled, by the replay's time and name.
+        self._restored: dict[tuple[str, str], RangesByPartition] = {}
         self._takers: list[tuple[str, str]] = []
         """Time and description of the latest Redrives that have read dead letters which the topic still has."""
         self._taker_count = 0
@@ -77,15 +87,19 @@ class WaitingStart:
         """
         if other.open:
             self._unfinished[other.name] = list(self._list_unread(other))
+        if other.restored:
+            self._add_restored(other)
         # A replay that started at Waiting shows that no dead letter waited before its start.
         if other.from_waiting and self._shares_origin(other):
             self._passed.update(_Span(p.partition, 0, p.start) for p in other.plan.partitions)
-        read = list(self._list_read(other))
+            self._passed.update(self._list_spans(read_gaps(other.plan)))
+        read = list(self._list_spans(_find_handled(other)))
         # Warnings only mention replays that have read dead letters which the topic still contains.
         retained = [span for span in read if span.end > self._firsts[span.partition]]
         counts = other.counts
         if retained and counts.unroutable and counts.records:
-            skipper = _Skipper(other.at, other.name, retained, other.origins, counts.records, counts.unroutable)
+            bounds = list(self._list_bounds(other))
+            skipper = _Skipper(other.at, other.name, retained, bounds, other.origins, counts.records, counts.unroutable)
             self._skippers.append(skipper)
         if not self._has_left_nothing(other):
             return
@@ -94,38 +108,70 @@ class WaitingStart:
             self._takers = sorted([*self._takers, (other.at, _describe_taker(other))], reverse=True)[:_MOST_TAKERS]
             self._taker_count += 1
 
+    def _add_restored(self, other: EarlierReplay) -> None:
+        """Account for a replay from before a restore, which has kept only the first waiting offsets."""
+        shares_origin = self._shares_origin(other)
+        if other.carried is not None:
+            reached = other.carried.own if shares_origin else other.carried.common
+            self._passed.update(_Span(number, 0, offset) for number, offset in reached.items())
+        is_dismissal = not other.plan.destinations
+        if shares_origin or is_dismissal:
+            self._restored[other.at, other.name] = list_planned_offsets(other.plan)
+
     def find_reached(self) -> dict[int, int]:
         """By partition, the offset before which no dead letter waits; 0 if nothing was read."""
         reached = dict.fromkeys(self._firsts, 0)
-        for number, start, end in sorted(self._passed):
-            if number in reached and start <= max(reached[number], self._firsts[number]):
-                reached[number] = max(reached[number], end)
+        for number, passed in self._merge_passed().items():
+            reached[number] = max((end for start, end in passed if start <= self._firsts[number]), default=0)
         return reached
 
-    def find_rival(self, ends: Mapping[int, int]) -> str | None:
-        """The name of a ReplayJob that hasn't ended, and has waiting dead letters before ``ends`` in its plan."""
-        reached = self.find_reached()
+    def find_gaps(self) -> dict[int, OffsetRanges]:
+        """The offsets after the first waiting one that don't wait, for the partitions that have some."""
+        gaps = {}
+        for number, passed in self._merge_passed().items():
+            if later := OffsetRanges.of((start, end) for start, end in passed if start > self._firsts[number]):
+                gaps[number] = later
+        return gaps
+
+    def find_waiting(self, ends: Mapping[int, int]) -> dict[int, OffsetRanges]:
+        """The waiting offsets before ``ends``, in each partition."""
+        passed = self._merge_passed()
+        return {number: OffsetRanges.between(self._firsts[number], ends[number]) - passed[number] for number in passed}
+
+    def _merge_passed(self) -> dict[int, OffsetRanges]:
+        passed = _merge_spans(self._passed)
+        return {number: passed.get(number, NO_OFFSETS) for number in self._firsts}
+
+    def find_rival_among(self, offsets: RangesByPartition) -> str | None:
+        """The name of a ReplayJob that hasn't ended, and has yet to read some of these offsets."""
         for name, unread in self._unfinished.items():
-            for number, start, end in unread:
-                if max(start, reached[number], self._firsts[number]) < min(end, ends[number]):
-                    return name
+            if any(offsets.get(number, NO_OFFSETS).within(start, end) for number, start, end in unread):
+                return name
         return None
 
     def find_skipper(self) -> str | None:
         """The name of the last Redrive that skipped unroutable dead letters which no longer wait, and weren't sent."""
         reached = self.find_reached()
+        gaps = self.find_gaps()
         for skipper in sorted(self._skippers, reverse=True):
-            is_passed = any(span.start < reached[span.partition] for span in skipper.spans)
+            is_passed = any(
+                start < reached[number] or start in gaps.get(number, NO_OFFSETS) for number, start, _ in skipper.spans
+            )
             if is_passed and self._count_sent_by_others(skipper) < skipper.skipped:
                 return skipper.name
         return None
 
     def _count_sent_by_others(self, skipper: _Skipper) -> int:
-        """The dead letters that Redrives of the same range have sent for other origins, as the warning advises."""
+        """The dead letters that Redrives of the same range have sent for other origins, as the warning advises.
+
+        With different filters, each of two Redrives may have sent other dead letters than the other one has skipped.
+        So one of them must have selected all that the other has.
+        """
         sent_by_origins = {
             other.origins: other.sent
             for other in self._skippers
-            if other.spans == skipper.spans and other.origins.isdisjoint(skipper.origins)
+            if other.bounds == skipper.bounds and other.origins.isdisjoint(skipper.origins)
+            if _includes(other.spans, skipper.spans) or _includes(skipper.spans, other.spans)
         }
         return sum(sent_by_origins.values())
 
@@ -134,10 +180,19 @@ class WaitingStart:
         return [text for _, text in self._takers]
 
     def warnings(self, ends: Mapping[int, int]) -> list[ReplayWarning]:
-        """Warnings that dead letters before the start need another Redrive, and that none waits before ``ends``."""
+        """Warnings that earlier dead letters need another Redrive, that some wait again, or that none waits."""
         skipper = self.find_skipper()
         unsent = [] if skipper is None else [warn_of_unroutable_before_start(skipper)]
-        return [*unsent, *self.warn_of_takers(ends)]
+        return [*unsent, *self._warn_of_restored(ends), *self.warn_of_takers(ends)]
+
+    def _warn_of_restored(self, ends: Mapping[int, int]) -> list[ReplayWarning]:
+        waiting = self.find_waiting(ends)
+        names = [
+            name
+            for (_, name), offsets in sorted(self._restored.items(), reverse=True)
+            if any(some & waiting.get(number, NO_OFFSETS) for number, some in offsets.items())
+        ]
+        return [warn_of_waiting_again(list(dict.fromkeys(names)))] if names else []
 
     def warn_of_takers(self, ends: Mapping[int, int]) -> list[ReplayWarning]:
         """A warning that names the takers if no dead letter waits before ``ends``."""
@@ -146,33 +201,61 @@ class WaitingStart:
             return []
         return [warn_of_taken_dead_letters(self.list_takers(), earlier=self._taker_count - len(self._takers))]
 
-    def _list_read(self, other: EarlierReplay) -> Iterator[_Span]:
-        """The offsets that the other replay has passed. A range by time may have left some of them out."""
-        plan = other.plan
-        if not other.known or plan.from_time or plan.to_time:
-            return
-        for part in plan.partitions:
+    def _list_spans(self, offsets: RangesByPartition) -> Iterator[_Span]:
+        for number, ranges in sorted(offsets.items()):
+            if number in self._firsts:
+                yield from (_Span(number, start, end) for start, end in ranges)
+
+    def _list_bounds(self, other: EarlierReplay) -> Iterator[_Span]:
+        for part in other.plan.partitions:
             end = min(part.end, other.copied[part.place])
-            if part.partition in self._firsts and part.start < end and not (part.from_time or part.to_time):
+            if part.partition in self._firsts and max(part.start, self._firsts[part.partition]) < end:
                 yield _Span(part.partition, part.start, end)
 
     def _list_unread(self, other: EarlierReplay) -> Iterator[_Span]:
-        for part in other.plan.partitions:
-            if part.partition in self._firsts:
-                yield _Span(part.partition, other.copied[part.place] if other.known else part.start, part.end)
+        unread = list_planned_offsets(other.plan)
+        if other.known:
+            for part in other.plan.partitions:
+                unread[part.partition] = unread[part.partition].within(other.copied[part.place], part.end)
+        return self._list_spans(unread)
 
     def _shares_origin(self, other: EarlierReplay) -> bool:
         return not self._origins.isdisjoint(other.origins)
 
     def _has_left_nothing(self, other: EarlierReplay) -> bool:
-        """Whether the other replay has left nothing for this Redrive in the offsets that it has passed.
+        """Whether the other replay has left nothing for this Redrive in the offsets that it has handled.
 
         Its unroutable dead letters are left only if going back to them can't send another dead letter twice.
         """
         counts = other.counts
-        if counts.filtered:
-            return False
         return not counts.unroutable or (counts.records > 0 and self._shares_origin(other))
+
+
+def _merge_spans(spans: Iterable[_Span]) -> dict[int, OffsetRanges]:
+    ranges = defaultdict(list)
+    for number, start, end in spans:
+        ranges[number].append((start, end))
+    return {number: OffsetRanges.of(some) for number, some in ranges.items()}
+
+
+def _includes(spans: Sequence[_Span], others: Sequence[_Span]) -> bool:
+    return _merge_spans([*spans, *others]) == _merge_spans(spans)
+
+
+def _find_handled(other: EarlierReplay) -> dict[int, OffsetRanges]:
+    """The offsets that a Redrive is known to have handled, or that a dismissal has given up."""
+    if not other.known:
+        return {}
+    plan = other.plan
+    if other.finished and other.handled and not plan.destinations:  # the last marker is beyond the dismissal's plan
+        return dict(other.handled)
+    planned = list_planned_offsets(plan)
+    handled = {}
+    for part in plan.partitions:
+        may_pass_over = other.counts.filtered or plan.has_times(part)
+        offsets = other.handled.get(part.partition, NO_OFFSETS) if may_pass_over else planned[part.partition]
+        handled[part.partition] = offsets.within(part.start, other.copied[part.place])
+    return handled
 
 
 def _describe_taker(other: EarlierReplay) -> str:
@@ -190,6 +273,16 @@ def warn_of_unroutable_before_start(job: str) -> str:
         f"some dead letters before the start weren't sent: ReplayJob {job} skipped them because it couldn't route "
         "them to a target. To send them, create a Redrive of that ReplayJob's range, with only their original topics "
         "in spec.redrive.topics, and with onUnroutable: Skip"
+    )
+
+
+@warning_sentence(WarningCode.WAITING_AGAIN)
+def warn_of_waiting_again(jobs: Sequence[str]) -> str:
+    """These Redrives and dismissals have handled dead letters that a restore or a promotion has made wait again."""
+    return (
+        f"this Redrive may send dead letters that {name_items('ReplayJob', jobs)} had already sent or given up, "
+        "because they wait again since the cluster was restored or promoted. To leave them out, first give them up "
+        "with kubectl sluice group dismiss"
     )
 
 

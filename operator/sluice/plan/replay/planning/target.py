@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
 from sluice.api.base import ClusterReference
 from sluice.api.choices import Partitioner
@@ -11,8 +11,11 @@ from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_target import Target, TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replay.planning.active_producers import LIVE_WITHIN
-from sluice.plan.text import format_count
+from sluice.plan.text import format_count, join_some
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+
+_MOST_WRITERS: Final = 2
+"""The producers that a refusal lists. One producer appears once for each partition that it writes to."""
 
 
 def is_cross_cluster(spec: ReplayJobSpec) -> bool:
@@ -111,17 +114,15 @@ def explain_refused_target(
     the records are read from an archive.
     """
     count = len(found.partitions)
-    is_repartitioned = target.partitioning is not TargetPartitioning.PRESERVE
     saves_progress_on_target = target.cluster_ref is not None or archived
-    if saves_progress_on_target and is_repartitioned and wanted and wanted[-1] >= count:
-        # Kafka accepts no offset commit for a partition that it doesn't have.
+    if saves_progress_on_target and wanted and wanted[-1] >= count:
+        # Kafka accepts no offset commit for a partition that it doesn't have, so no other partitioning would help.
         kind = "from an archive" if archived else "between clusters"
         return (
-            f"topic {found.name} needs at least {wanted[-1] + 1} partitions (it has {count}), because the replay "
-            f"reads partition {wanted[-1]} of {source.name}. A replay {kind} saves its progress as committed offsets "
-            "on the target topic, so each source partition needs a target partition with the same number. Add "
-            "partitions, or first copy to a topic in the target cluster that has enough partitions, and then copy "
-            "from there"
+            f"topic {found.name} needs at least {wanted[-1] + 1} partitions (it has {count}): add partitions, or "
+            "first copy to a topic in the target cluster that has enough partitions, and then copy from there. A "
+            f"replay {kind} saves its progress as committed offsets on the target topic, so partition {wanted[-1]} of "
+            f"{source.name} needs a target partition with the same number"
         )
     if target.partitioning is TargetPartitioning.BY_KEY:
         return None
@@ -145,9 +146,9 @@ def _explain_missing_target_partition(
     last = max(mapped_beyond_end, key=lambda number: (target_partition_of[number], number))
     if target.partitioning is TargetPartitioning.PRESERVE:
         return (
-            f"topic {target_topic.name} needs at least {last + 1} partitions (it has {count}), because records keep "
-            f"their partition number, and partition {last} of {source.name} is copied. Add partitions, or set "
-            "spec.target.partitioning to ByKey"
+            f"topic {target_topic.name} needs at least {last + 1} partitions (it has {count}): add partitions, or set "
+            f"spec.target.partitioning to ByKey. Records keep their partition number, and partition {last} of "
+            f"{source.name} is copied"
         )
     highest = target_partition_of[last]
     return (
@@ -202,19 +203,19 @@ def explain_reordering(
         if config.get("message.timestamp.type", "CreateTime") == "CreateTime":
             return None
         return (
-            f"topic {target} has message.timestamp.type LogAppendTime, so its records look newer than the copied ones, "
-            "and SkipSuperseded can't compare them: set spec.ordering to AcceptReordering, or set the topic's "
-            "message.timestamp.type to CreateTime"
+            f"topic {target} has message.timestamp.type LogAppendTime: set the topic's message.timestamp.type to "
+            "CreateTime, or set spec.ordering to AcceptReordering. The topic's records look newer than the copied "
+            "ones, so SkipSuperseded can't compare them"
         )
-    remedy = ". If the topic's consumers can handle reordered values, set spec.ordering to AcceptReordering"
+    remedy = "if its consumers can handle reordered values, set spec.ordering to AcceptReordering"
     if spec.mode is not Mode.REDRIVE:
         remedy += ", or to SkipSuperseded to skip those old values"
     if "compact" in config.get("cleanup.policy", ""):
-        return f"topic {target} is compacted, so old values would come after newer ones and replace them{remedy}"
+        return f"topic {target} is compacted: {remedy}. Old values would come after newer ones and replace them"
     if writers:
         return (
-            f"topic {target} is being written to, so old values would come after newer ones: {'; '.join(writers[:5])} "
-            f"(a producer counts as active for {LIVE_WITHIN.seconds // 60} minutes after it last wrote). Stop the "
-            f"producers first{remedy}"
+            f"topic {target} is being written to: try again when its producers have been stopped for "
+            f"{LIVE_WITHIN.seconds // 60} minutes, or, {remedy}. Old values would come after newer ones "
+            f"({join_some(writers, _MOST_WRITERS)})"
         )
     return None

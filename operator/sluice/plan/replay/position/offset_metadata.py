@@ -15,6 +15,7 @@ from sluice.plan.replay.position.expression_problems import (
     serialize_problems,
     sum_problems,
 )
+from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 
 _LEFT_OUT: Final = {
@@ -47,6 +48,8 @@ bookmarks of a restore that it continues after a rollback."""
 _PROBLEMS: Final = "problems,"
 """Begins the counts of an expression's problems. For the same reason, they are in the field for pauses too: before the
 pause, and up to a ``|``. Earlier releases take the whole field for a pause that they don't know, and ignore it."""
+_HANDLED: Final = "handled,"
+"""Begins the offsets that a Redrive has handled. They follow the problems, and also end with a ``|``."""
 _MOST_BYTES: Final = 4096
 """Kafka's limit on an offset's metadata (offset.metadata.max.bytes)."""
 MOST_SAMPLES: Final = 10
@@ -164,6 +167,7 @@ class Counts:
         transaction: str = "",
         bookmarks: Sequence[int] = (),
         note: str = "",
+        handled: HandledOffsets | None = None,
     ) -> str:
         """Serialize the counts as the metadata of a committed offset, with as many samples as fit.
 
@@ -175,6 +179,7 @@ class Counts:
             transaction: the producer id and epoch of the committing transaction.
             bookmarks: ascending offsets of the target, as in `plan.replay.position.source_target_offset_mapping`.
             note: the text of a `RestoreNote`, which takes the place of ``pause``.
+            handled: the offsets that a Redrive has handled. They are left out if there is no room for them.
         """
         text = f"r={self.records};b={self.bytes}"
         text += "".join(f";{letter}={count}" for name, letter in _LEFT_OUT.items() if (count := getattr(self, name)))
@@ -190,14 +195,17 @@ class Counts:
             text += f";in={transaction}"
         if bookmarks:
             text += f";m={','.join(str(after - before) for before, after in pairwise((0, *bookmarks)))}"
-        if self.problems:
-            pause = f"{_PROBLEMS}{serialize_problems(self.problems)}|{pause}"
+        problems = f"{_PROBLEMS}{serialize_problems(self.problems)}|" if self.problems else ""
+        ranges = "" if handled is None else f"{_HANDLED}{handled.to_text()}|"
+        clock = "" if event is None else f";t={event}"
+        if len(f"{text};h={problems}{ranges}{pause}{clock}".encode()) > _MOST_BYTES:
+            ranges = ""
+        pause = problems + ranges + pause
         if note or pause:
             text += f";h={_NOTE + note if note else pause}"
-        if event is not None:
-            text += f";t={event}"
+        text += clock
         begins = ";eg="
-        shown = limit_samples(self.samples, _MOST_BYTES - len(text) - len(begins))
+        shown = limit_samples(self.samples, _MOST_BYTES - len(text.encode()) - len(begins))
         return text + (begins + serialize_samples(shown) if shown else "")
 
     @classmethod
@@ -207,7 +215,7 @@ class Counts:
         if match is None:
             return cls()
         samples = parse_samples(match["samples"]) if match["samples"] else ()
-        problems = parse_problems(text) if (text := _split_pause(match["pause"])[0]) else ()
+        problems = parse_problems(text) if (text := _split_pause(match["pause"]).problems) else ()
         return cls(**{name: int(match[name] or 0) for name in NUMBERS}, samples=samples, problems=problems)
 
     @property
@@ -226,12 +234,26 @@ class Counts:
 NOTHING: Final = Counts()
 
 
-def _split_pause(field: str | None) -> tuple[str, str]:
-    """The serialized problems in the field for pauses, and the rest of that field."""
-    if field is None or not field.startswith(_PROBLEMS):
-        return "", field or ""
-    problems, _, pause = field.removeprefix(_PROBLEMS).partition("|")
-    return problems, pause
+class _PauseField(NamedTuple):
+    """The texts that share the field for pauses."""
+
+    problems: str
+    handled: str
+    pause: str
+
+
+def _split_pause(field: str | None) -> _PauseField:
+    problems, rest = _split_part(field or "", _PROBLEMS)
+    handled, pause = _split_part(rest, _HANDLED)
+    return _PauseField(problems, handled, pause)
+
+
+def _split_part(text: str, prefix: str) -> tuple[str, str]:
+    """The part that begins with ``prefix``, if the text starts with one, and the rest of the text."""
+    if not text.startswith(prefix):
+        return "", text
+    part, _, rest = text.removeprefix(prefix).partition("|")
+    return part, rest
 
 
 def is_replay_commit(metadata: str | None) -> bool:
@@ -273,8 +295,14 @@ def note_of(metadata: str | None) -> RestoreNote:
 def pause_of(metadata: str | None) -> str:
     """The `WorkerPause.note` in a committed offset's metadata; empty if the worker wasn't pausing."""
     match = _COUNTS.fullmatch(metadata or "")
-    text = _split_pause(match["pause"])[1] if match else ""
+    text = _split_pause(match["pause"]).pause if match else ""
     return "" if text.startswith(_NOTE) else text
+
+
+def handled_of(metadata: str | None) -> HandledOffsets | None:
+    """The offsets that a Redrive has handled, from a committed offset's metadata; None if it has none."""
+    match = _COUNTS.fullmatch(metadata) if metadata and _HANDLED in metadata else None
+    return HandledOffsets.read(_split_pause(match["pause"]).handled) if match else None
 
 
 def event_time_of(metadata: str | None) -> int | None:

@@ -48,7 +48,9 @@ def plan_in_advance(rewind: Rewind, job: str, observed: RewindInput, now: dateti
     which the approval allows the group to skip records.
     """
     # With onlyBack, a partition that needs no move now needs one as soon as the group has passed its target.
-    unrestricted = plan_rewind(rewind.model_copy(update={"only_back": False}), job, observed, now)
+    # With onlyForward, the approver sees the requested target, and not wherever the group happens to be.
+    in_any_direction = rewind.model_copy(update={"only_back": False, "only_forward": False})
+    unrestricted = plan_rewind(in_any_direction, job, observed, now)
     if unrestricted.plan is None:
         return unrestricted
     targets = {}

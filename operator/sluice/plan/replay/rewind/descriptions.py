@@ -57,8 +57,12 @@ def describe_advance_approval(rewind: Rewind, status: RewindStatus) -> list[str]
         return []
     skips = describe_skips(status)
     wait = format_duration(rewind.wait_for_inactive_seconds)
+    if rewind.only_forward:
+        effect = "where the group has passed them by the time its consumers stop, it isn't moved"
+    else:
+        effect = "the group reads again everything from there to where its consumers stop"
     return [
-        "covers the target offsets: the group reads again everything from there to where its consumers stop",
+        f"covers the target offsets: {effect}",
         f"allows the group to skip only {skips}" if skips else "doesn't allow the group to skip any record",
         f"ends {wait} after the last approver has approved, if the consumers haven't stopped by then",
     ]

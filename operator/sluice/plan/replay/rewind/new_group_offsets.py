@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from enum import Enum
@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from sluice.api.choices import OnExpired
 from sluice.api.group_snapshots import GroupSnapshotAt, SnapshotAt
-from sluice.api.replay_rewind import RESERVED_GROUPS, Edge, Rewind
+from sluice.api.replay_rewind import RESERVED_GROUPS, Edge, Rewind, RewindTopic
 from sluice.manifests.names import content_hash
 from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.snapshot import OffsetMetadata, Positions, Snapshot
@@ -26,11 +26,12 @@ from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import DeletedRecords, TimeStart, list_deleted_records
 from sluice.plan.replay.rewind import rewind_warnings
+from sluice.plan.replay.rewind.active_clients import ActiveClients, describe_other_clients
 from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_group_starts
 from sluice.plan.streams_applications import is_repartition_of
-from sluice.plan.text import describe_partitions, format_count
+from sluice.plan.text import describe_partitions, format_count, name_items
 from sluice.plan.times import to_utc
-from sluice.plan.warning_codes import ReplayWarning, sort_by_weight
+from sluice.plan.warning_codes import ReplayWarning, WarningCode, sort_by_weight
 
 MAX_COMMIT_BYTES: Final = 900_000
 """All positions are committed at once, which Kafka writes as one batch of its topic of offsets: 1 MiB by default."""
@@ -177,6 +178,8 @@ class _Notes:
     ends: dict[_End, list[TopicPartition]] = field(default_factory=lambda: defaultdict(list))
     stay: list[TopicPartition] = field(default_factory=list)
     """Partitions that ``onlyBack`` leaves alone, since the group is before the goal there."""
+    passed: list[TopicPartition] = field(default_factory=list)
+    """Partitions that ``onlyForward`` leaves alone, since the group is after the goal there."""
     approved: list[TopicPartition] = field(default_factory=list)
     """Partitions whose approved target is no longer the requested offset."""
     skipped: dict[str, int] = field(default_factory=lambda: defaultdict(int))
@@ -189,7 +192,11 @@ def rewind_snapshot_name(job: str, plan: RewindPlan) -> str:
 
 
 def rewind_identity(rewind: Rewind) -> dict[str, Any]:
-    """The settings that make two Rewinds the same; confirmations and the time to wait aren't among them."""
+    """The settings that make two Rewinds the same; confirmations and the time to wait aren't among them.
+
+    Neither is ``onlyForward``. Commands set it depending on where the group is, and release 0.5.0, which doesn't know
+    the field, has to find the same ledger entries after a rollback.
+    """
     to = rewind.to
     if to.snapshot_at is not None:
         to = to.model_copy(update={"snapshot_at": SnapshotAt(time=to_utc(to.snapshot_at.time))})
@@ -202,9 +209,8 @@ def rewind_identity(rewind: Rewind) -> dict[str, Any]:
             ),
         }
     )
-    return normalized.model_dump(
-        mode="json", by_alias=True, exclude_defaults=True, exclude={"wait_for_inactive_seconds", "on_expired"}
-    )
+    left_out = {"wait_for_inactive_seconds", "on_expired", "only_forward"}
+    return normalized.model_dump(mode="json", by_alias=True, exclude_defaults=True, exclude=left_out)
 
 
 def snapshot_reference(rewind: Rewind) -> Reference | None:
@@ -274,7 +280,7 @@ def explain_refused_rewind(rewind: Rewind, observed: RewindInput) -> str | None:
     if _measure_commit(group, places, observed) > MAX_COMMIT_BYTES:
         return (
             f"Kafka can't commit the offsets of {format_count(len(places), 'partition')} in one request: split the "
-            "partitions among several ReplayJobs with spec.rewind.topics"
+            "partitions among several Rewinds with spec.rewind.topics"
         )
     return None
 
@@ -297,8 +303,8 @@ def _explain_missing_offsets(rewind: Rewind, observed: RewindInput) -> str | Non
         return refuse_unknown_snapshot(rewind.to.snapshot).why
     elif not observed.positions:
         return (
-            f"group {group} has no committed offsets, so there is nothing to move: correct spec.rewind.group, or set "
-            "where the group starts with spec.startPosition of a ConsumerGroup"
+            f"group {group} has no committed offsets, so there is nothing to move: check the group's name, or "
+            "for a new group, set where it starts with spec.startPosition of a ConsumerGroup"
         )
     return None
 
@@ -308,17 +314,33 @@ def _explain_wrong_topics(rewind: Rewind, observed: RewindInput, places: Sequenc
     for entry in rewind.topics:
         description = observed.topics.get(entry.topic)
         if description is None:
-            return _explain_missing_topic(entry.topic, observed.topics)
+            return _explain_missing_topic(entry.topic, observed)
         count = len(description.partitions)
         if missing := [number for number in entry.partitions if number >= count]:
             return (
                 f"topic {entry.topic} has {format_count(count, 'partition')}, so there is no "
-                f"partition {min(missing)}: correct spec.rewind.topics"
+                f"partition {min(missing)}: choose a partition below {count}"
             )
         if all(place.topic != entry.topic for place in places):
             subject = f"snapshot {observed.snapshot.name}" if observed.snapshot else f"group {rewind.group}"
-            return f"{subject} has no committed offsets in topic {entry.topic}: correct spec.rewind.topics"
+            return _explain_unread_topic(subject, entry, observed)
     return None
+
+
+def _explain_unread_topic(subject: str, entry: RewindTopic, observed: RewindInput) -> str:
+    """The refusal for a topic, or for its listed partitions, in which the group or its snapshot has no offset."""
+    positions = observed.snapshot.positions if observed.snapshot else observed.positions
+    in_topic = sorted(place for place in positions if place.topic == entry.topic)
+    if in_topic:
+        listed = describe_partitions([TopicPartition(entry.topic, number) for number in entry.partitions])
+        return f"{subject} has no committed offsets in {listed}: choose from {describe_partitions(in_topic)}"
+    return f"{subject} has no committed offsets in topic {entry.topic}: {_advise_topics(observed)}"
+
+
+def _advise_topics(observed: RewindInput) -> str:
+    positions = observed.snapshot.positions if observed.snapshot else observed.positions
+    names = sorted({place.topic for place in positions if partition_exists(place, observed.topics)})
+    return f"choose from {name_items('topic', names)}" if names else "check the topic's name"
 
 
 def _explain_no_partitions(group: str, observed: RewindInput) -> str:
@@ -332,15 +354,15 @@ def _explain_no_partitions(group: str, observed: RewindInput) -> str:
     return f"every topic in which group {group} has committed offsets was deleted, so there is nothing to move"
 
 
-def _explain_missing_topic(name: str, topics: Topics) -> str:
+def _explain_missing_topic(name: str, observed: RewindInput) -> str:
     """Kafka and Sluice print a partition as ``orders-2``, which people then take for a topic."""
     topic, _, number = name.rpartition("-")
-    if topic in topics and number.isdigit():
+    if topic in observed.topics and number.isdigit():
         return (
             f"topic {name} doesn't exist: if you meant partition {number} of topic {topic}, set partitions in "
             f"spec.rewind.topics, or write {topic}:{number} in a command"
         )
-    return f"topic {name} doesn't exist: correct spec.rewind.topics"
+    return f"topic {name} doesn't exist: {_advise_topics(observed)}"
 
 
 def _measure_commit(group: str, places: Iterable[TopicPartition], observed: RewindInput) -> int:
@@ -378,6 +400,8 @@ def _explain_outdated_snapshot(
         return None
     # A group that hasn't moved in a partition gets no record of it again, whether or not the records are there.
     moved = [place for place in places if observed.positions.get(place) != snapshot.positions[place]]
+    if rewind.only_forward:
+        moved = [place for place in moved if observed.positions.get(place, -1) < snapshot.positions[place]]
     return explain_deleted_records(
         snapshot, {place: observed.bounds[place].start for place in moved}, "spec.rewind.onExpired"
     )
@@ -399,7 +423,7 @@ def plan_rewind(rewind: Rewind, job: str, observed: RewindInput, now: datetime) 
         if rewind.to.snapshot_at:
             warnings.append(describe_chosen_snapshot(observed.snapshot, rewind.to.snapshot_at.time))
         warnings += observed.snapshot.warn_of_metadata()
-    warnings += _warn_of_start(rewind, observed, places)
+    warnings += _warn_of_start(rewind, observed, set(places) - set(notes.passed))
     warnings += _warn_of_ends(rewind, notes)
     warnings += _warn_of_untouched(rewind, observed)
     warnings += _warnings(rewind, observed, places)
@@ -472,35 +496,61 @@ def plan_undo(done: RewindPlan, observed: RewindInput, now: datetime) -> RewindP
 
 
 def is_plan_current(
-    plan: RewindPlan, positions: Positions, bounds: Mapping[TopicPartition, PartitionBounds], topics: Topics
+    plan: RewindPlan,
+    positions: Positions,
+    bounds: Mapping[TopicPartition, PartitionBounds],
+    topics: Topics,
+    *,
+    only_forward: bool = False,
 ) -> bool:
     """Whether a Rewind's plan is still valid: the group's offsets are unchanged, and the new offsets exist."""
-    return all(
-        _is_same_topic(move.place, plan.topic_ids, topics)
-        and positions.get(move.place) == move.before
-        and move.place in bounds
-        and bounds[move.place].start <= move.after <= bounds[move.place].latest
-        for move in plan.moves
-    )
+
+    def is_valid(move: PositionMove) -> bool:
+        if not _is_same_topic(move.place, plan.topic_ids, topics) or move.place not in bounds:
+            return False
+        if positions.get(move.place) != move.before or move.after < bounds[move.place].start:
+            return False
+        # With onlyForward, the group also keeps an offset that is beyond the end of a truncated partition.
+        is_kept = only_forward and move.after == move.before
+        return is_kept or move.after <= bounds[move.place].latest
+
+    return all(map(is_valid, plan.moves))
 
 
-def explain_moving_group(plan: RewindPlan, positions: Positions, now: datetime) -> str | None:
-    """A message if a group without members has committed offsets since a plan that was just made; else None."""
+def find_other_clients(plan: RewindPlan, positions: Positions, now: datetime) -> ActiveClients | None:
+    """The clients that have committed offsets for a group without members since a plan that was just made; or None."""
     moved = sorted(move.place for move in plan.moves if positions.get(move.place) != move.before)
     if not moved or now - plan.planned_at > JUST_MADE:
         return None
-    return (
-        f"the committed offsets of group {plan.group} keep changing in {describe_partitions(moved)}, because clients "
-        "that aren't members keep committing offsets for the group"
-    )
+    return describe_other_clients(plan.group, moved)
+
+
+def fits_direction(rewind: Rewind, plan: RewindPlan) -> bool:
+    """Whether a stored plan agrees with ``onlyForward``.
+
+    That field isn't part of the ledger key, so the plan may be that of an earlier object with another value, or of a
+    release that doesn't know the field.
+    """
+    if rewind.only_forward:
+        return not plan.backward
+    return all(warning.code is not WarningCode.ALREADY_PAST for warning in plan.warnings)
+
+
+def has_passed_goal(rewind: Rewind, observed: RewindInput) -> bool:
+    """Whether a Rewind with ``onlyForward`` to an offset has nothing left to move, however far the group reads on."""
+    goal = rewind.to.offset
+    if not rewind.only_forward or goal is None:
+        return False
+    places = rewind_partitions(rewind, observed.positions, observed.snapshot, observed.topics)
+    return all(observed.positions[place] >= max(goal, observed.bounds[place].start) for place in places)
 
 
 def _choose_offset(rewind: Rewind, place: TopicPartition, observed: RewindInput, notes: _Notes) -> int:
     """The group's new committed offset in one partition.
 
     The offset is the spec's goal, limited to the offsets that exist. A target that was approved in advance replaces the
-    goal, and ``onlyBack`` prevents a move forward. Skipped records, and each reason why the result differs from the
-    goal, are added to ``notes``.
+    goal. ``onlyBack`` prevents a move forward, and ``onlyForward`` a move back. Skipped records, and each reason why
+    the result differs from the goal, are added to ``notes``.
     """
     goal, highest = _find_goal(rewind, place, observed)
     first = observed.bounds[place].start
@@ -510,6 +560,9 @@ def _choose_offset(rewind: Rewind, place: TopicPartition, observed: RewindInput,
     if place in observed.targets:
         after = max(first, observed.targets[place].offset)
     if before is not None:
+        if after < before and rewind.only_forward:
+            notes.passed.append(place)
+            return before
         # The records before the start are deleted: nothing of them could be read any more.
         first_unread = max(before, first)
         if after > first_unread and rewind.only_back:
@@ -559,10 +612,12 @@ def _find_goal(rewind: Rewind, place: TopicPartition, observed: RewindInput) -> 
     raise LookupError(f"snapshot {to.snapshot} isn't there: explain_refused_rewind refuses that")
 
 
-def _warn_of_start(rewind: Rewind, observed: RewindInput, places: Sequence[TopicPartition]) -> Iterable[ReplayWarning]:
+def _warn_of_start(rewind: Rewind, observed: RewindInput, places: Set[TopicPartition]) -> Iterable[ReplayWarning]:
     if rewind.to.time is not None:
-        yield from warn_of_group_starts(_starts_at_time(observed, places), rewind.to.time, observed.archive)
-    elif deleted := find_deleted_records(rewind, observed):
+        yield from warn_of_group_starts(_starts_at_time(observed, sorted(places)), rewind.to.time, observed.archive)
+        return
+    deleted = {place: records for place, records in find_deleted_records(rewind, observed).items() if place in places}
+    if deleted:
         first = min(records.offsets.start for records in deleted.values())
         yield warn_of_deleted_start(first, describe_partitions(list(deleted)), observed.archive)
 
@@ -598,6 +653,8 @@ def _warn_of_ends(rewind: Rewind, notes: _Notes) -> Iterable[ReplayWarning]:
         yield rewind_warnings.warn_of_approved_target(notes.approved)
     if notes.stay:
         yield rewind_warnings.warn_of_only_back(notes.stay)
+    if notes.passed:
+        yield rewind_warnings.warn_of_only_forward(notes.passed)
 
 
 def _warnings(rewind: Rewind, observed: RewindInput, places: Collection[TopicPartition]) -> Iterable[ReplayWarning]:
@@ -638,14 +695,3 @@ def partition_exists(place: TopicPartition, topics: Topics) -> bool:
 
 def _is_same_topic(place: TopicPartition, ids: Mapping[str, str], topics: Topics) -> bool:
     return partition_exists(place, topics) and ids.get(place.topic) == topics[place.topic].id
-
-
-def describe_busy_group(group: GroupDescription, members: Sequence[GroupMember]) -> str | None:
-    """A message that names a consumer group's members; None if the group is empty."""
-    if group.empty:
-        return None
-    if not members:
-        return f"group {group.group_id} has members (its state is {group.state})"
-    named = "; ".join(f"{m.member_id} (client {m.client_id} at {m.host.lstrip('/')})" for m in members[:5])
-    more = f" and {len(members) - 5} more" if len(members) > 5 else ""
-    return f"group {group.group_id} has {format_count(len(members), 'member')}: {named}{more}"

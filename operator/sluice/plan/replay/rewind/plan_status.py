@@ -10,7 +10,7 @@ from sluice.plan.stored_warnings import (
     with_warnings,
 )
 from sluice.plan.text import format_count, name_items
-from sluice.plan.warning_codes import list_texts, sort_by_weight
+from sluice.plan.warning_codes import WarningCode, list_texts, sort_by_weight
 
 
 def rewind_status(plan: RewindPlan, *, snapshot: bool) -> RewindStatus:
@@ -53,7 +53,9 @@ def _show_move(move: PositionMove, targets: Targets) -> RewoundPosition:
 def summarize_rewind(plan: RewindPlan, *, done: bool) -> str:
     """Summary of a plan in a sentence; in the past tense if it is ``done``."""
     if not plan.moved:
-        return f"group {plan.group} {'was' if done else 'is'} already at the requested offsets"
+        is_past = any(warning.code is WarningCode.ALREADY_PAST for warning in plan.warnings)
+        where = "at or past" if is_past else "at"
+        return f"group {plan.group} {'was' if done else 'is'} already {where} the requested offsets"
     back = f"back by {format_count(plan.backward, 'offset')}" if plan.backward else ""
     forward = f"forward by {format_count(plan.forward, 'offset')}" if plan.forward else ""
     distance = " and ".join(filter(None, (back, forward)))

@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Final
 
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.rewind.active_clients import ActiveClients
 from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import format_duration, format_rfc3339, guess_time
 from sluice.plan.warning_codes import WarningCode, warning_sentence
@@ -22,7 +23,8 @@ def warn_of_skipped_records(by_topic: Mapping[str, int], *, also_moves_back: boo
     topics = sorted(by_topic.items(), key=lambda item: -item[1])
     each = ", ".join(f"{number:,} in {topic}" for topic, number in topics[:_NAMED])
     more = f" and {format_count(len(topics) - _NAMED, 'other topic')}" if len(topics) > _NAMED else ""
-    remedy = "; to avoid moving any offset forward, set spec.rewind.onlyBack" if also_moves_back else ""
+    # The result repeats this warning when it is too late to change the Rewind, so the remedy is no instruction.
+    remedy = "; with spec.rewind.onlyBack, a Rewind moves no offset forward" if also_moves_back else ""
     total = sum(by_topic.values())
     return f"the group skips up to {format_count(total, 'record')} that it hasn't read: {each}{more}{remedy}"
 
@@ -97,6 +99,15 @@ def warn_of_only_back(partitions: Places) -> str:
     )
 
 
+@warning_sentence(WarningCode.ALREADY_PAST)
+def warn_of_only_forward(partitions: Places) -> str:
+    """The group would have to move back."""
+    return (
+        f"the group keeps its offset in {describe_partitions(partitions)}, because it has already passed the "
+        "requested position there and this Rewind only moves forward"
+    )
+
+
 @warning_sentence(WarningCode.END_IS_STABLE_OFFSET)
 def warn_of_stable_end(partitions: Places) -> str:
     """An open transaction limits how far the group can move."""
@@ -129,7 +140,7 @@ def warn_of_undetectable_consumers() -> str:
     return (
         "the group has never had members, so Sluice can't detect whether its consumers are running (they may use "
         "assign(), as Flink does). If they are running, their next commit overwrites the new offsets. In that "
-        "case, stop the consumers and repeat the Rewind"
+        "case, stop the consumers and create another Rewind"
     )
 
 
@@ -144,13 +155,12 @@ def warn_of_streams_state() -> str:
 
 
 @warning_sentence(WarningCode.GROUP_ACTIVE)
-def warn_of_active_group(members: str, wait_seconds: int) -> str:
-    """The group is in use; ``members`` is a clause that says by whom."""
+def warn_of_active_group(clients: ActiveClients, wait_seconds: int) -> str:
+    """The group is in use."""
     if wait_seconds:
-        return f"{members}: the Rewind waits up to {format_duration(wait_seconds)} for you to stop the members"
-    return (
-        f"{members}: stop the members first, or set spec.rewind.waitForInactiveSeconds so that the Rewind waits for "
-        "them to leave"
+        return clients.describe(f"the Rewind waits up to {format_duration(wait_seconds)} for you to stop the consumers")
+    return clients.describe(
+        "stop the consumers first, or set spec.rewind.waitForInactiveSeconds so that the Rewind waits for you to do so"
     )
 
 

@@ -11,6 +11,7 @@ from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, Wanted
 from sluice.plan.late_requests import REQUEST_LIMIT
+from sluice.plan.replay.rewind.active_clients import ActiveClients
 from sluice.plan.replay.rewind.advance_approval import find_approval_end
 from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
 from sluice.plan.replay.rewind.plan_status import (
@@ -24,7 +25,7 @@ from sluice.plan.replay.status_messages import ReplayReport, ReplayStanding, rep
 from sluice.plan.stored_warnings import (
     add_warnings,
 )
-from sluice.plan.times import format_time
+from sluice.plan.times import format_duration, format_time
 from sluice.plan.warning_codes import ReplayWarning, WarningCode
 
 _OF_MISSED_RECORDS: Final = (WarningCode.START_DELETED, WarningCode.UNDATED_RECORDS)
@@ -32,10 +33,10 @@ BUSY_SECONDS: Final = 2.0
 """Poll interval for a Rewind whose group has members."""
 UNDOABLE: Final = (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
 _WAITING_FOR_PEOPLE: Final = (ReplayPhase.SUSPENDED, ReplayPhase.AWAITING_APPROVAL)
-_NOT_AGAIN: Final = (
-    "Applying the same spec again won't restart the Rewind. To run it again, delete this ReplayJob and apply it with "
-    "another spec.runId"
+_HOW_AGAIN: Final = (
+    "To run it again, create a Rewind with another name, or delete this ReplayJob and apply it with another spec.runId"
 )
+_NOT_AGAIN: Final = f"Applying the same spec again won't restart the Rewind. {_HOW_AGAIN}"
 
 
 def rewind_start_time(job: ReplayJob, now: datetime) -> datetime:
@@ -64,27 +65,36 @@ def find_wait_end(job: ReplayJob, now: datetime) -> datetime:
     return find_approval_end(job) or rewind_start_time(job, now) + wait
 
 
-def refuse_busy_group(job: ReplayJob, members: str) -> ReplayReport:
-    """Refuse a Rewind, or its undo, because its wait has ended and the group still has ``members``."""
+def refuse_busy_group(job: ReplayJob, clients: ActiveClients) -> ReplayReport:
+    """Refuse a Rewind, or its undo, because its wait has ended and the group still has ``clients``."""
+    if job.status.phase in UNDOABLE:  # the spec can't be changed, so an undo can't be given a longer wait
+        return _refuse_undo(job, clients.describe(f"stop the consumers, and run {_format_undo(job)} again"))
+    wait = job.spec.rewind.wait_for_inactive_seconds
+    if not wait:
+        return report_refused(warn_of_active_group(clients, wait_seconds=0).text)
     end = find_approval_end(job)
     if end is None:
-        return report_rewind_refused(job, warn_of_active_group(members, wait_seconds=0).text)
-    why = (
-        f"{members}, and the approval of plan {job.status.plan_hash} ended at {format_time(end)}. Stop the members "
-        "sooner after the next approval, or increase spec.rewind.waitForInactiveSeconds"
-    )
-    return report_rewind_refused(job, why)
+        what = f"the wait of {format_duration(wait)} has ended"
+        when = "first"
+    else:
+        what = f"the approval of plan {job.status.plan_hash} ended at {format_time(end)}"
+        when = "sooner after the next approval"
+    late = clients._replace(summary=f"{clients.summary}, and {what}")
+    advice = f"for another attempt, stop the consumers {when}, or increase spec.rewind.waitForInactiveSeconds"
+    return report_refused(late.describe(advice))
 
 
-def report_busy_group(job: ReplayJob, members: str, until: datetime, now: datetime, advice: str) -> ReplayReport:
-    """Report that a Rewind, or its undo, waits for the group's ``members`` to leave. ``advice`` may be empty."""
-    waits = f"{members}; the Rewind waits until {format_time(until)} for all members to leave the group"
+def report_busy_group(
+    job: ReplayJob, clients: ActiveClients, until: datetime, now: datetime, advice: str
+) -> ReplayReport:
+    """Report that a Rewind, or its undo, waits for the group's ``clients`` to stop. ``advice`` may be empty."""
+    waits = f"the Rewind waits until {format_time(until)} for all members to leave the group"
     undoes = job.status.phase in UNDOABLE
     is_known = any(condition.reason == Reason.GROUP_ACTIVE.value for condition in job.status.conditions)
     return ReplayReport(
         ReplayStanding.TO_BE_UNDONE if undoes else ReplayStanding.IN_PROGRESS,
         Reason.GROUP_ACTIVE,
-        f"{waits}. {advice}" if advice else waits,
+        clients.describe(f"{waits}. {advice}" if advice else waits),
         None if undoes else ReplayPhase.PENDING,
         fields={"start_time": rewind_start_time(job, now)},
         event=None if is_known else "Normal",
@@ -105,16 +115,16 @@ def report_rewind_planned(
 def report_rewound(job: ReplayJob, plan: RewindPlan, uid: str, at: str) -> ReplayReport:
     """Report that the group's offsets were moved at ``at``, by this or an earlier ReplayJob with ``uid``."""
     done = describe_rewind(plan, done=True)
-    undo = f"kubectl sluice replay undo {job.name} -n {job.namespace}"
     misses_records = plan.skipped or any(warning.code in _OF_MISSED_RECORDS for warning in plan.warnings)
     message = f"the Rewind {'completed with warnings' if misses_records else 'succeeded'}: {done}"
-    message += f". To undo the Rewind, run {undo}" if plan.moved else ""
+    if misses_records and plan.moved:
+        message += f". To undo the Rewind, run {_format_undo(job)}"
     reason, phase = Reason.COMPLETED, ReplayPhase.COMPLETED
     if uid != job.uid:
         reason, phase = Reason.ALREADY_COMPLETED, ReplayPhase.ALREADY_COMPLETED
         message = (
-            f"a Rewind with this name and spec already completed at {at} ({done}), so nothing was moved again. To run "
-            "it again, delete this ReplayJob and apply it with another spec.runId"
+            f"a Rewind with this name and spec already completed at {at}, so nothing was moved again. {_HOW_AGAIN}. "
+            f"At that time, {done}"
         )
     report = report_end(phase, reason, message, rewind=completed_rewind_status(plan))
     return replace(report, positions_moved=len(plan.moved))
@@ -130,10 +140,20 @@ def report_rewind_refused(job: ReplayJob, why: str) -> ReplayReport:
     """Refuse a Rewind, or its undo. After a refused undo it stays completed, and users may request the undo again."""
     if job.status.phase not in UNDOABLE:
         return report_refused(why)
-    message = (
-        f"the Rewind completed, but couldn't be undone: {why}. After you have fixed that, run kubectl sluice replay "
-        f"undo {job.name} -n {job.namespace} again"
-    )
+    return _refuse_undo(job, f"{why}. To try again, run {_format_undo(job)}")
+
+
+def report_rewind_impossible(job: ReplayJob, why: str) -> ReplayReport:
+    """Refuse a Rewind, or its undo, for a reason that another request for the undo wouldn't change."""
+    return _refuse_undo(job, why) if job.status.phase in UNDOABLE else report_refused(why)
+
+
+def _format_undo(job: ReplayJob) -> str:
+    return f"kubectl sluice replay undo {job.name} -n {job.namespace}"
+
+
+def _refuse_undo(job: ReplayJob, why: str) -> ReplayReport:
+    message = f"the Rewind completed, but couldn't be undone: {why}"
     control = job.status.control.model_copy(update={"wanted": Wanted.RUN}) if job.status.control else None
     report = ReplayReport(ReplayStanding.COMPLETE, Reason.COMPLETED, message, fields={"control": control})
     return replace(report, event="Warning", event_reason=Reason.REFUSED)

@@ -4,7 +4,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.planning.other_groups import warn_of_other_groups
+from sluice.plan.replay.planning.other_groups import warn_of_other_groups, warn_of_sharing_groups
 from sluice.plan.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.engine.replay.credentials.logins import login
@@ -88,7 +88,9 @@ async def test_a_declared_group_counts_before_it_has_committed(world):
 async def test_a_redrive_warns_if_two_readers_of_its_target_share_the_dead_letter_topic(world):
     for name in ("billing", "shipping"):
         declare_group(world, name, deadLetters={"topic": "source", "format": "Connect"})
-    assert warnings_of(await plan_redrive(world)) == [warn_of_other_groups("target", ["billing", "shipping"])]
+    groups = ["billing", "shipping"]
+    expected = [warn_of_sharing_groups("source", groups), warn_of_other_groups("target", groups)]
+    assert warnings_of(await plan_redrive(world)) == expected
 
 
 async def test_a_redrive_warns_if_kafka_does_not_list_the_groups(world):

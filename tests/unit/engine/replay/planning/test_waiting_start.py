@@ -98,7 +98,7 @@ async def test_a_trial_to_another_topic_says_that_it_uses_the_dead_letters_up(te
     await team.start("back", origins=("target",), dryRun=True)
     assert WarningCode.SENT_ELSEWHERE not in team.codes
     await team.start("trial", dryRun=True)
-    assert warn_of_sending_elsewhere({"orders": "target"}, may_skip_some=False) in team.warnings
+    assert warn_of_sending_elsewhere({"orders": "target"}) in team.warnings
 
 
 async def test_earliest_sends_all_again_and_says_how_not_to(team):

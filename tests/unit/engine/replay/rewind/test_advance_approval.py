@@ -16,6 +16,7 @@ from sluice.plan.times import format_time
 from sluice.plan.warning_codes import WarningCode
 from tests.support.lifetime import Lifetime
 from tests.unit.engine.replay.replays import JOB, put_cluster, put_object, write_records
+from tests.unit.engine.replay.rewind.approvals import approve, get_plan, request
 from tests.unit.engine.world import CLUSTER, World
 
 
@@ -26,24 +27,6 @@ def world(world: World) -> World:
     world.rewind.join()
     world.rewind.commit(60, 20, 40)
     return world
-
-
-async def request(world: World, to: dict[str, Any] | None = None, **rewind: Any) -> dict[str, Any]:
-    """Create a Rewind by ann, and return the plan that awaits approval."""
-    spec = {"group": "billing", "to": to or {"offset": 40}, "waitForInactiveSeconds": 600, **rewind}
-    world.job.apply(mode="Rewind", rewind=spec)
-    world.job.record(requested_by="ann")
-    await world.job.reconcile_until("AwaitingApproval")
-    return get_plan(world)
-
-
-def get_plan(world: World) -> dict[str, Any]:
-    plan: dict[str, Any] = world.job.status["rewind"]
-    return plan
-
-
-def approve(world: World) -> None:
-    world.job.record(approved_by=[{"user": "bob", "planHash": get_plan(world)["hash"], "at": format_time(world.now)}])
 
 
 async def get_approved(world: World, to: dict[str, Any] | None = None, **rewind: Any) -> str:

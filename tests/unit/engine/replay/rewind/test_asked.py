@@ -58,7 +58,8 @@ async def test_members_stand_against_undoing_until_it_is_asked_for_again(world: 
     world.job.annotate(undo="a")
     await world.job.reconcile(2)
     assert (world.job.phase, world.rewind.list_offsets()) == ("Completed", [40, 40, 40])
-    assert "couldn't be undone: group billing has 1 member: billing-1-abc" in world.job.message()
+    assert "couldn't be undone: group billing has 1 member: stop the consumers, and run" in world.job.message()
+    assert "waitForInactiveSeconds" not in world.job.message(), "the spec of a completed Rewind can't be changed"
     world.rewind.leave()
     assert await world.job.reconcile(2) == Outcome(requeue_after=15)
     assert world.rewind.list_offsets() == [40, 40, 40]

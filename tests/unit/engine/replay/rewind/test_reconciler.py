@@ -53,7 +53,6 @@ async def test_planned_then_kept_then_moved_then_entered(world: World) -> None:
     assert status["positions"][0] == {"topic": "orders", "partition": 0, "from": 100, "to": 40}
     snapshot = json.loads(world.traces.texts[f"snapshot:ns/{status['snapshot']}"])
     assert snapshot["positions"] == {"orders": {"0": 100, "1": 100, "2": 100}}
-    assert "To undo the Rewind, run kubectl sluice replay undo job -n ns" in world.job.message("Complete")
     assert world.job.finalizers == []
 
 
@@ -85,7 +84,7 @@ async def test_the_dry_run_of_a_rewind_that_waits_does_not_advise_waiting(world:
     world.rewind.apply(dryRun=True, wait=600)
     await world.job.reconcile(3)
     (active,) = texts_of(world.job.status, WarningCode.GROUP_ACTIVE)
-    assert active.endswith("the Rewind waits up to 10m for you to stop the members")
+    assert active.startswith("group billing has 1 member: the Rewind waits up to 10m for you to stop the consumers")
 
 
 @pytest.mark.parametrize("dry", [False, True])
@@ -178,9 +177,9 @@ async def test_a_group_with_members_is_refused_and_they_are_named(world: World) 
     world.rewind.apply()
     await world.job.reconcile(2)
     assert (world.job.phase, world.rewind.did) == ("Refused", [])
-    assert "group billing has 1 member: billing-1-abc (client billing-1 at 10.0.0.7): stop" in world.job.message(
-        "Failed"
-    )
+    message = world.job.message("Failed")
+    assert message.startswith("group billing has 1 member: stop the consumers first")
+    assert "billing-1-abc (client billing-1 at 10.0.0.7)" in message
 
 
 async def test_it_waits_for_a_group_to_be_empty_and_goes_on_with_where_it_is_then(world: World) -> None:
@@ -302,7 +301,7 @@ async def test_a_group_that_moves_without_members_is_not_fought_with(world: Worl
     world.rewind.commit(99)
     await world.job.reconcile()
     assert world.job.phase == "Refused"
-    assert "clients that aren't members keep committing offsets" in world.job.message("Failed")
+    assert "committed by clients that aren't members" in world.job.message("Failed")
 
 
 # -- once --------------------------------------------------------------------------------------------------------------
@@ -323,7 +322,7 @@ async def test_applied_again_it_moves_nothing_and_another_run_does(world: World)
     world.rewind.apply(uid="2")
     await world.job.reconcile_until("AlreadyCompleted")
     assert world.rewind.list_offsets() == [100, 100, 100]
-    assert "so nothing was moved again. To run it again, delete this ReplayJob" in world.job.message()
+    assert "so nothing was moved again. To run it again, create a Rewind with another name" in world.job.message()
     assert world.job.status["rewind"]["moved"] == 3
     world.rewind.apply(uid="3", runId="again")
     await world.job.reconcile_until("Completed")
@@ -387,6 +386,17 @@ async def test_a_group_of_another_namespace_is_not_ours_to_move(world: World, na
     if phase == "Refused":
         assert "belongs to ConsumerGroup elsewhere/billing" in world.job.message("Failed")
         assert world.rewind.did == []
+
+
+async def test_a_group_of_another_namespace_remains_claimed_while_argo_cd_renames_it(world: World) -> None:
+    group_of(world, "elsewhere")
+    key = Key("ConsumerGroup", "elsewhere", "billing")
+    tracked = {"argocd.argoproj.io/tracking-id": "shop:sluice.dev/ConsumerGroup:elsewhere/billing"}
+    world.merge(key, {"metadata": {"annotations": tracked, "finalizers": ["sluice.dev/consumergroup"]}})
+    world.delete(key)
+    world.rewind.apply()
+    await world.job.reconcile_until("Refused")
+    assert "belongs to ConsumerGroup elsewhere/billing" in world.job.message("Failed")
 
 
 async def test_a_share_group_has_nothing_to_move(world: World) -> None:

@@ -41,5 +41,5 @@ async def test_a_rewind_whose_undo_would_not_fit_in_one_commit_moves_nothing(wor
     world.rewind.commit(Commit(70, "x" * 4000))
     world.rewind.apply()
     await world.job.reconcile_until("Refused")
-    assert "split the partitions among several ReplayJobs" in world.job.message()
+    assert "split the partitions among several Rewinds" in world.job.message()
     assert world.rewind.moves == 0

@@ -79,7 +79,7 @@ async def test_a_time_after_a_rewind_leads_to_its_goal_and_not_to_where_the_grou
     world.rewind.commit(60, 60, 60)
     await world.rewind.complete(to={"snapshotAt": {"time": time.isoformat()}}, uid="2")
     assert world.rewind.list_offsets() == [20] * 3
-    assert "the Rewind's offsets are used instead. To undo the Rewind" in world.job.message()
+    assert "the Rewind's offsets are used instead" in world.job.message()
 
 
 async def test_nothing_moves_while_kafka_hides_a_topic_of_the_consumer_group(world):

@@ -19,4 +19,4 @@ async def test_a_refusal_lists_the_members_of_a_streams_group(world):
     world.kafka.join("billing", "orders", "m1", type="streams", client_id="thread-1")
     world.rewind.apply()
     await world.job.reconcile_until("Refused")
-    assert "has 1 member: m1 (client thread-1 at" in world.message(world.job.key)
+    assert "The member is m1 (client thread-1 at" in world.message(world.job.key)

@@ -9,8 +9,7 @@ from tests.unit.engine.world import World
 async def test_a_rewind_that_skips_no_record_has_succeeded(world: World) -> None:
     await world.rewind.complete()
     assert world.job.message("Complete") == (
-        "the Rewind succeeded: group billing was moved back by 180 offsets in total in 3 partitions of topic orders."
-        " To undo the Rewind, run kubectl sluice replay undo job -n ns"
+        "the Rewind succeeded: group billing was moved back by 180 offsets in total in 3 partitions of topic orders"
     )
     assert find_losses(world) == []
 

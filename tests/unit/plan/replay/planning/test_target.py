@@ -66,13 +66,13 @@ def test_a_partition_that_goes_nowhere_or_too_far_is_refused() -> None:
     ) in too_far
 
 
-@pytest.mark.parametrize("how", [BY_KEY, {"partitioning": "Explicit", "partition": 0}])
+@pytest.mark.parametrize("how", [{}, BY_KEY, {"partitioning": "Explicit", "partition": 0}])
 def test_across_clusters_the_target_has_a_partition_for_each_position(how: dict[str, Any]) -> None:
     asked = to(clusterRef={"name": "other"}, **how)
     refusal = plan_replay(asked, [make_input(KEPT, KEPT, KEPT, target_partitions=2)], NOW).refusal
     assert (
-        "topic target needs at least 3 partitions (it has 2), because the replay reads partition 2 of source. A "
-        "replay between clusters saves its progress as committed offsets on the target topic"
+        "topic target needs at least 3 partitions (it has 2): add partitions, or first copy to a topic in the target "
+        "cluster that has enough partitions, and then copy from there. A replay between clusters saves its progress"
     ) in (refusal or "")
     assert plan_replay(asked, [make_input(KEPT, KEPT, target_partitions=2)], NOW).refusal is None
 

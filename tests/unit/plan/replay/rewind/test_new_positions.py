@@ -20,13 +20,13 @@ from sluice.plan.kafka_types import (
 from sluice.plan.offset_at_time import TimeStart
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.rewind import rewind_warnings as sentences
+from sluice.plan.replay.rewind.active_clients import find_members
 from sluice.plan.replay.rewind.new_group_offsets import (
     PartitionBounds,
     RewindInput,
     RewindPlanResult,
-    describe_busy_group,
-    explain_moving_group,
     explain_refused_rewind,
+    find_other_clients,
     is_plan_current,
     plan_rewind,
     plan_undo,
@@ -195,17 +195,16 @@ def test_a_snapshot_is_restored_as_it_was_and_what_it_does_not_have_stays() -> N
 
 
 def test_who_keeps_a_group_busy_is_named() -> None:
-    assert describe_busy_group(GroupDescription("g", "Empty", "consumer", 0), ()) is None
-    assert describe_busy_group(GroupDescription("g", "Dead", "", 0), ()) is None
+    assert find_members(GroupDescription("g", "Empty", "consumer", 0), ()) is None
+    assert find_members(GroupDescription("g", "Dead", "", 0), ()) is None
     members = [GroupMember(f"m{n}", "app", "/10.0.0.7") for n in range(7)]
-    found = describe_busy_group(GroupDescription("g", "Stable", "consumer", 7), members)
+    found = find_members(GroupDescription("g", "Stable", "consumer", 7), members)
     assert found is not None
-    assert found.startswith("group g has 7 members: m0 (client app at 10.0.0.7); m1")
-    assert found.endswith(" and 2 more")
-    assert (
-        describe_busy_group(GroupDescription("g", "Stable", "streams", 0), ())
-        == "group g has members (its state is Stable)"
-    )
+    message = found.describe("stop them")
+    assert message.startswith("group g has 7 members: stop them. The members are m0 (client app at 10.0.0.7); m1")
+    assert message.endswith(" and 2 more")
+    hidden = find_members(GroupDescription("g", "Stable", "streams", 0), ())
+    assert hidden == ("group g has members", "The group's state is Stable")
 
 
 def test_a_plan_holds_as_long_as_the_group_stands_and_its_goal_exists() -> None:
@@ -224,9 +223,9 @@ def test_a_plan_holds_as_long_as_the_group_stands_and_its_goal_exists() -> None:
 
 def test_a_group_that_moves_without_members_is_no_empty_one() -> None:
     plan = plan_of(rewind({"at": "Earliest"}), make_input({place(0): 500}))
-    assert explain_moving_group(plan, {place(0): 500}, NOW) is None
-    assert "clients that aren't members" in (explain_moving_group(plan, {place(0): 501}, NOW) or "")
-    assert explain_moving_group(plan, {place(0): 501}, NOW + timedelta(minutes=1)) is None
+    assert find_other_clients(plan, {place(0): 500}, NOW) is None
+    assert "clients that aren't members" in find_other_clients(plan, {place(0): 501}, NOW).details
+    assert find_other_clients(plan, {place(0): 501}, NOW + timedelta(minutes=1)) is None
 
 
 def test_what_is_shown_is_bounded_and_has_the_longest_ways() -> None:

@@ -1,0 +1,65 @@
+"""An external cluster outlasts the Users that Argo CD deletes together with it, so that their access can be ended.
+
+Argo CD deletes all objects of an Application at the same time, and the Kafka cluster keeps running. Without the
+MessagingCluster, Sluice couldn't connect to it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from sluice.api.objects import Body, Cluster, Key
+from sluice.engine.runtime.bulk import cluster_key_of
+from sluice.engine.runtime.finalizers import add_finalizer, keeps_cluster_for_users
+from sluice.engine.runtime.index import IndexChange
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.read_only import is_read_only
+from sluice.plan.renames import GRACE, is_tracked_by_argo_cd
+
+_LONGEST_DELAY_SECONDS: Final = 120.0
+"""Kafka may be gone for ever. Users that are left afterwards report the logins that remain."""
+
+
+class TrackedUsers:
+    """Gives an external cluster a finalizer while Argo CD tracks one of its Users, and delays its deletion."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._since: dict[Key, float] = context.index.make_cluster_cache()
+        """Start of each cluster's wait. The deletion may be older, if no operator ran."""
+        context.index.subscribe(self._note_user_change)
+
+    def _note_user_change(self, key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
+        if key.kind != "User" or after is None or not is_tracked_by_argo_cd(after):
+            return
+        if before is not None and is_tracked_by_argo_cd(before):
+            return
+        cluster = self._context.index.get(cluster_key_of(after))
+        if cluster is not None and "external" in cluster["spec"] and not keeps_cluster_for_users(cluster):
+            self._context.enqueue(cluster_key_of(after))
+
+    def need_finalizer(self, cluster: Cluster) -> bool:
+        """Whether the cluster has Users whose access must be ended before it is deleted."""
+        return bool(self._list_users(cluster))
+
+    async def protect(self, cluster: Cluster) -> None:
+        """Add the cluster's finalizer, if its Users need it."""
+        if self.need_finalizer(cluster):
+            await add_finalizer(self._context, cluster)
+
+    def delays_deletion(self, cluster: Cluster) -> bool:
+        """Whether a deleted cluster waits for Users that are being deleted, or whose deletion may still follow."""
+        users = self._list_users(cluster)
+        if not users:
+            return False
+        now = asyncio.get_running_loop().time()
+        waited = now - self._since.setdefault(cluster.key, now)
+        if any("deletionTimestamp" in user["metadata"] for user in users):
+            return waited < _LONGEST_DELAY_SECONDS
+        return waited < GRACE.total_seconds()
+
+    def _list_users(self, cluster: Cluster) -> list[Body]:
+        if cluster.spec.external is None or is_read_only(cluster):
+            return []
+        return [user for user in self._context.index.of_cluster(cluster.key, "User") if is_tracked_by_argo_cd(user)]

@@ -1,0 +1,16 @@
+"""The chart's alert rules, and Prometheus's tool that tests them."""
+
+from __future__ import annotations
+
+import subprocess
+
+from e2e.cluster.embedded import binaries
+from tests.support.helm import CHART
+
+RULES = CHART / "rules" / "alerts.yaml"
+
+
+def promtool(*arguments: str) -> None:
+    """Run promtool, and fail with its output unless it succeeds."""
+    done = subprocess.run([str(binaries.promtool()), *arguments], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr

@@ -1,0 +1,26 @@
+"""A Rewind that ann requests and bob approves."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sluice.plan.times import format_time
+from tests.unit.engine.world import World
+
+
+async def request(world: World, to: dict[str, Any] | None = None, **rewind: Any) -> dict[str, Any]:
+    """Create a Rewind by ann, and return the plan that awaits approval."""
+    spec = {"group": "billing", "to": to or {"offset": 40}, "waitForInactiveSeconds": 600, **rewind}
+    world.job.apply(mode="Rewind", rewind=spec)
+    world.job.record(requested_by="ann")
+    await world.job.reconcile_until("AwaitingApproval")
+    return get_plan(world)
+
+
+def get_plan(world: World) -> dict[str, Any]:
+    plan: dict[str, Any] = world.job.status["rewind"]
+    return plan
+
+
+def approve(world: World) -> None:
+    world.job.record(approved_by=[{"user": "bob", "planHash": get_plan(world)["hash"], "at": format_time(world.now)}])

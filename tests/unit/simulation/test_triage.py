@@ -1,0 +1,45 @@
+"""Dead letters that are sent back or given up in parts, and the checks that notice if Sluice forgets that."""
+
+import pytest
+
+from sluice.engine.runtime import waiting_groups
+from sluice.plan.replay.planning.redrive_start_offsets import WaitingStart
+from tests.simulation.simulation import Simulation, ViolationError
+from tests.simulation.themes import THEMES
+
+ONE_GROUP = 3
+BILLING = "shop-billing"
+
+
+@pytest.fixture
+def simulation():
+    with Simulation(THEMES["triage"], ONE_GROUP) as running:
+        yield running
+
+
+def test_one_cause_is_sent_today_one_after_a_switchover_and_one_never(simulation):
+    simulation.redrives.send_some(group=BILLING, select="shop.NoStock", trouble="worker killed")
+    simulation.dismissals.give_up(group=BILLING, which="shop.Malformed", trouble="operator dies at write 3")
+    simulation.redrives.send_some(group=BILLING, select="shop.BadCard", trouble="cancelled")
+    simulation.redrives.send_all(group=BILLING)
+    simulation.recoveries.recover(way="switchover")
+    simulation.redrives.send_all(group=BILLING)
+    copies = {(letter.cause, letter.copies) for letter in simulation.backlog.book.letters}
+    assert copies == {("shop.NoStock", 1), ("shop.BadCard", 1), ("shop.Malformed", 0)}
+
+
+def test_a_warning_doesnt_excuse_dead_letters_before_the_first_waiting_one(simulation, monkeypatch):
+    monkeypatch.setattr(waiting_groups, "plan_waiting_groups", lambda *_: {})
+    monkeypatch.setattr(simulation.backlog, "read_count", lambda _: 0)
+    simulation.dismissals.give_up(group=BILLING, which="all")
+    simulation.recoveries.recover(way="switchover")
+    with pytest.raises(ViolationError, match=r"sends none that was sent or given up.*wait again"):
+        simulation.redrives.send_all(group=BILLING)
+
+
+def test_dead_letters_behind_a_waiting_one_may_only_be_sent_again_with_a_warning(simulation, monkeypatch):
+    monkeypatch.setattr(WaitingStart, "_warn_of_restored", lambda *_: [])
+    simulation.dismissals.give_up(group=BILLING, which="the newest")
+    simulation.recoveries.recover(way="switchover")
+    with pytest.raises(ViolationError, match="a plan says that dead letters wait again"):
+        simulation.redrives.send_all(group=BILLING)
