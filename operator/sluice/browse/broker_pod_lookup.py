@@ -8,6 +8,7 @@ from typing import Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key
+from sluice.browse.permitted_reads import get_if_permitted
 from sluice.browse.session import NoRouteError
 from sluice.kafka.settings import with_port
 from sluice.kube.client import Kube
@@ -62,16 +63,12 @@ async def find_forwardable_pods(kube: Kube, cluster: Key | None, servers: Sequen
 
 
 async def _get_cluster(kube: Kube, cluster: Key) -> Body | None:
-    try:
-        return await kube.get(API_VERSION, *cluster)
-    except ForbiddenError as error:
-        if error.code == 401:
-            raise
-        raise NoRouteError(
-            "a port-forward isn't possible, because the names of the brokers' pods are unknown. If the brokers run "
-            "in this Kubernetes cluster, ask for permission to get the MessagingCluster, and for the verbs get and "
-            f"create on pods/portforward in namespace {cluster.namespace}. Otherwise {_RUN_ELSEWHERE}"
-        ) from error
+    refusal = NoRouteError(
+        "a port-forward isn't possible, because the names of the brokers' pods are unknown. If the brokers run "
+        "in this Kubernetes cluster, ask for permission to get the MessagingCluster, and for the verbs get and "
+        f"create on pods/portforward in namespace {cluster.namespace}. Otherwise {_RUN_ELSEWHERE}"
+    )
+    return await get_if_permitted(kube, API_VERSION, cluster, refusal)
 
 
 async def _find_service_pods(kube: Kube, servers: Sequence[str], *, is_cluster_known: bool) -> ForwardablePods:

@@ -12,12 +12,13 @@ from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, key_of
 from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
 from sluice.browse.external_credentials import ExternalCredentials, read_external_credentials
+from sluice.browse.permitted_reads import get_if_permitted
 from sluice.browse.route import open_route
 from sluice.browse.session import BrowseError, KafkaSession, NoUserError
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.kube.errors import KubeError
 from sluice.manifests.client_config import is_secret_of_user
 from sluice.manifests.metadata import decode_secret
 
@@ -48,7 +49,7 @@ SessionCredentials = UserCredentials | ExternalCredentials
 
 async def read_user(kube: Kube, user: Key) -> Body:
     """Read a User. Raises `NoUserError` if the person may not, and `BrowseError` if it doesn't exist."""
-    body = await _get_permitted(kube, API_VERSION, user)
+    body = await get_if_permitted(kube, API_VERSION, user, _explain_refusal(user))
     if body is None:
         raise BrowseError(
             f"{user} doesn't exist: specify another User (kubectl get users.sluice.dev -A lists them). Use "
@@ -128,7 +129,8 @@ async def read_user_secret(kube: Kube, body: Body) -> UserCredentials:
             f"{_WITH_FILE} with the listener's bootstrap.servers and security.protocol"
         )
     name = (body.get("status") or {}).get("secretName", "")
-    secret = await _get_permitted(kube, "v1", Key("Secret", user.namespace, name)) if name else None
+    key = Key("Secret", user.namespace, name)
+    secret = await get_if_permitted(kube, "v1", key, _explain_refusal(key)) if name else None
     data = decode_secret(secret)
     if secret is None or not is_secret_of_user(secret, user.namespace, user.name) or CONFIG_KEY not in data:
         raise NoUserError(
@@ -149,12 +151,5 @@ async def read_user_secret(kube: Kube, body: Body) -> UserCredentials:
     return UserCredentials(user, next(clusters_of(body)), name, settings, body)
 
 
-async def _get_permitted(kube: Kube, version: str, key: Key) -> Body | None:
-    try:
-        return await kube.get(version, *key)
-    except ForbiddenError as error:
-        if error.code == 401:
-            raise
-        raise NoUserError(
-            f"you don't have permission to read {key}: request access to it, or specify another User"
-        ) from error
+def _explain_refusal(key: Key) -> NoUserError:
+    return NoUserError(f"you don't have permission to read {key}: request access to it, or specify another User")

@@ -9,11 +9,11 @@ from typing import Any
 from sluice.api.base import API_VERSION
 from sluice.api.external import ExternalAuthenticationType
 from sluice.api.objects import Body, Key
+from sluice.browse.permitted_reads import get_if_permitted
 from sluice.browse.session import NoUserError
 from sluice.kafka.secret_login import list_login_keys, with_login, with_strimzi_login
 from sluice.kafka.settings import ConnectionSettings, with_port
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError
 from sluice.kube.pki import only_certificates
 from sluice.manifests.metadata import decode_secret
 
@@ -41,7 +41,7 @@ async def read_external(kube: Kube, cluster: Key) -> External | None:
     Raises:
         NoUserError: the person may not read the MessagingCluster.
     """
-    body = await _get_permitted(kube, API_VERSION, cluster, "which specifies how to connect")
+    body = await _get_for(kube, API_VERSION, cluster, "which specifies how to connect")
     external: External | None = ((body or {}).get("spec") or {}).get("external")
     return external
 
@@ -94,7 +94,7 @@ def _find_mechanism(cluster: Key, external: External, secret: Key) -> ExternalAu
 
 
 async def _read_login(kube: Kube, cluster: Key, secret: Key, mechanism: ExternalAuthenticationType) -> dict[str, str]:
-    body = await _get_permitted(kube, "v1", secret, "which you specified for the credentials")
+    body = await _get_for(kube, "v1", secret, "which you specified for the credentials")
     if body is None:
         raise NoUserError(
             f"no User or Secret {secret.namespace}/{secret.name} was found. Specify a Secret that contains the "
@@ -117,7 +117,7 @@ async def _read_address_and_ca(kube: Kube, cluster: Key, external: External) -> 
     if reference is None:
         return ConnectionSettings(servers, tls="tls" in external)
     secret = Key("Secret", cluster.namespace, reference["name"])
-    body = await _get_permitted(kube, "v1", secret, "which contains the brokers' CA certificate")
+    body = await _get_for(kube, "v1", secret, "which contains the brokers' CA certificate")
     certificates = only_certificates(decode_secret(body).get(reference["key"], ""))
     if not certificates:
         raise NoUserError(
@@ -127,12 +127,6 @@ async def _read_address_and_ca(kube: Kube, cluster: Key, external: External) -> 
     return ConnectionSettings(servers, tls=True, ca_pem=certificates)
 
 
-async def _get_permitted(kube: Kube, version: str, key: Key, purpose: str) -> Body | None:
-    try:
-        return await kube.get(version, *key)
-    except ForbiddenError as error:
-        if error.code == 401:
-            raise
-        raise NoUserError(
-            f"you don't have permission to read {key}, {purpose}. Ask for the verb get on that {key.kind}"
-        ) from error
+async def _get_for(kube: Kube, version: str, key: Key, purpose: str) -> Body | None:
+    message = f"you don't have permission to read {key}, {purpose}. Ask for the verb get on that {key.kind}"
+    return await get_if_permitted(kube, version, key, NoUserError(message))

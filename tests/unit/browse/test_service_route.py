@@ -94,7 +94,7 @@ async def test_a_pod_that_has_left_the_service_is_forgotten_and_a_new_one_is_fou
     assert {pod for _, pod, _ in kube.forwarded} == {"broker-0", "broker-2"}
 
 
-async def refusal(kube, cluster=DEMO):
+async def explain_missing_route(kube, cluster=DEMO):
     with pytest.raises(NoRouteError) as raised:
         async with open_route(kube, cluster, SETTINGS):
             pass
@@ -103,7 +103,10 @@ async def refusal(kube, cluster=DEMO):
 
 async def test_brokers_that_advertise_other_names_are_refused_with_those_names(kube):
     kube.advertised = {("kafka.example.com", 31000): 0}
-    assert "addresses (kafka.example.com) don't start with the names of the pods of Service" in await refusal(kube)
+    assert (
+        "addresses (kafka.example.com) don't start with the names of the pods of Service"
+        in await explain_missing_route(kube)
+    )
 
 
 @pytest.mark.parametrize(
@@ -116,15 +119,15 @@ async def test_brokers_that_advertise_other_names_are_refused_with_those_names(k
 )
 async def test_each_missing_permission_is_named(kube, forbidden, said):
     kube.forbidden = {forbidden}
-    message = await refusal(kube)
+    message = await explain_missing_route(kube)
     assert said in message
     assert "User" not in message
 
 
 async def test_a_missing_service_and_one_without_pods_are_named(kube):
     kube.bodies = kube.bodies[:2]
-    assert "Service streaming/bootstrap has no running pod" in await refusal(kube)
+    assert "Service streaming/bootstrap has no running pod" in await explain_missing_route(kube)
     kube.bodies = []
-    message = await refusal(kube, None)
+    message = await explain_missing_route(kube, None)
     assert "Service streaming/bootstrap doesn't exist" in message
     assert "MessagingCluster" not in message
