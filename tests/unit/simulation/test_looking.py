@@ -165,3 +165,11 @@ def test_a_list_has_the_groups_of_a_broker_that_comes_back_meanwhile():
 
         kafka.before_request = come_back
         assert "of-orders" in simulation.command("group", "list", "-n", "shop").stdout
+
+
+@pytest.mark.parametrize("maker", ["Strimzi", "by hand"])
+def test_a_person_without_a_user_reads_with_the_secret_that_was_named_and_with_no_other(maker):
+    with story("looking", 1) as simulation:
+        simulation.traffic.write(name="orders", age="now", end=None)
+        simulation.secret_logins.look(maker=maker, name="orders")
+        assert [one.type for one in simulation.notices if one.source == "command"][-3:] == ["0", "0", "0"]

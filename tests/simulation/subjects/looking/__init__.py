@@ -4,6 +4,7 @@ from tests.simulation.subjects.looking.colleagues import Colleagues
 from tests.simulation.subjects.looking.counts import Counts
 from tests.simulation.subjects.looking.person import Person
 from tests.simulation.subjects.looking.records import Records
+from tests.simulation.subjects.looking.secret_logins import SecretLogins
 from tests.simulation.subjects.looking.traffic import Traffic
 
-LOOKING = (Traffic, Person, Records, Counts, Colleagues)
+LOOKING = (Traffic, Person, Records, Counts, Colleagues, SecretLogins)

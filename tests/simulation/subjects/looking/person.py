@@ -71,6 +71,7 @@ class Person(Subject):
 
     def begin(self):
         simulation = self.simulation
+        self.login_flags = "-n", USER.namespace
         acls = [
             {"resource": "Topic", "name": "*", "operations": ["Read", "Write", "DescribeConfigs"]},
             {"resource": "Group", "name": "*", "operations": ["Describe"]},
@@ -110,7 +111,7 @@ class Person(Subject):
 
         kafka.before_request = watch
         try:
-            result = simulation.command(*arguments, "-n", USER.namespace, ctrl_c=follow_seconds or _PATIENCE_SECONDS)
+            result = simulation.command(*arguments, *self.login_flags, ctrl_c=follow_seconds or _PATIENCE_SECONDS)
         finally:
             kafka.before_request = usual
         look = Look(result, began, before, self.read_log(name), ever, struck[0] if struck else None)
