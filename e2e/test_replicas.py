@@ -1,4 +1,4 @@
-"""Several replicas of the operator, and an operator that watches only some namespaces."""
+"""Other installations of the operator: several replicas, only some namespaces, and the chart's usual values."""
 
 from __future__ import annotations
 
@@ -57,3 +57,43 @@ def test_an_operator_ignores_namespaces_that_it_does_not_watch(
     found = space.get("topic", "unwatched")
     assert found is not None
     assert found["status"] == {"observedGeneration": -1}
+
+
+def test_a_running_operator_is_upgraded_to_the_usual_values_of_charts_and_back(
+    operator: Environment, solo: KafkaCluster, space: Kubectl
+) -> None:
+    operator.install(
+        {
+            "commonLabels": {"team": "kafka", "app.kubernetes.io/name": "other"},
+            "commonAnnotations": {"owner": "kafka"},
+            "podSecurityContext": {"runAsUser": 4711, "runAsGroup": 4711},
+            "containerSecurityContext": {"runAsGroup": 4712},
+            "topologySpreadConstraints": [
+                {"maxSkew": 2, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
+            ],
+            "strategy": {"type": "Recreate"},
+            "livenessProbe": {"timeoutSeconds": 9},
+            "readinessProbe": {"initialDelaySeconds": 1},
+            "service": {"type": "NodePort", "ipFamilyPolicy": "PreferDualStack"},
+            "rbac": {"aggregateClusterRoles": False},
+            "serviceAccount": {"create": True, "name": "kafka-operator"},
+        }
+    )
+    [pod] = operator.kubectl.within(SYSTEM_NAMESPACE).list("pods", labels="team=kafka")
+    assert (pod["spec"]["serviceAccountName"], pod["spec"]["securityContext"]["runAsUser"]) == ("kafka-operator", 4711)
+    _check_that_topics_are_admitted_and_created(space, solo, "with-values")
+
+    operator.install()
+    _check_that_topics_are_admitted_and_created(space, solo, "with-defaults")
+
+
+def _check_that_topics_are_admitted_and_created(space: Kubectl, solo: KafkaCluster, name: str) -> None:
+    too_many = documents(objects.topic(name, solo.reference, replicas=3))
+    wait_until(
+        lambda: (
+            "more than the 1 broker of" in space.attempt("apply", "--dry-run=server", "-f", "-", stdin=too_many).stderr
+        ),
+        "the webhook answers",
+    )
+    space.apply(objects.topic(name, solo.reference))
+    space.wait_ready("topic", name)
