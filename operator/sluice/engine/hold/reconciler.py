@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Final
@@ -405,8 +406,7 @@ class HoldSync:
             return
         for name, value in policies.items():
             logger.info("%s: %s of topic %s becomes %r", self.cluster.key, CLEANUP_POLICY, name, value)
-            if value == "":
-                self._warn_of_repair(name)
+        self._warn_of_repairs({name for name, value in policies.items() if value == ""})
         changes = {name: {CLEANUP_POLICY: value} for name, value in policies.items()}
         errors = await self.admin.alter_topic_configs(changes)
         for name, error in errors.items():
@@ -418,15 +418,17 @@ class HoldSync:
             elif error is not None:
                 raise error
 
-    def _warn_of_repair(self, name: str) -> None:
+    def _warn_of_repairs(self, names: AbstractSet[str]) -> None:
         """Publish a warning Event for each further reset of a broken hold, which shows that its cause remains."""
-        message = (
-            f"{CLEANUP_POLICY} of topic {name} was changed although the topic is held. Sluice is resetting the policy "
-            "to an empty value, which stops all deletion, but Kafka may have deleted records in the meantime"
-        )
         for hold in self._list_holds():
-            is_broken = any(condition.reason == Reason.HOLD_BROKEN for condition in hold.status.conditions)
-            if is_broken and name in hold.status.policy_reset_at:
+            if all(condition.reason != Reason.HOLD_BROKEN for condition in hold.status.conditions):
+                continue
+            for name in sorted(hold.status.policy_reset_at.keys() & names):
+                message = (
+                    f"{CLEANUP_POLICY} of topic {name} was changed although the topic is held. Sluice is resetting the "
+                    "policy to an empty value, which stops all deletion, but Kafka may have deleted records in the "
+                    "meantime"
+                )
                 self.context.events.publish(hold, "Warning", Reason.HOLD_BROKEN, message)
 
     def _bodies(self) -> Sequence[Body]:

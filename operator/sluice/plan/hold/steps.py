@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import chain
 
 from sluice.api.objects import Key
@@ -25,10 +26,10 @@ class HoldMemory:
     topics: Mapping[str, HeldTopic] = field(default_factory=dict)
     on_cluster: frozenset[str] = frozenset()
 
-    @property
-    def rules(self) -> set[AclBinding]:
-        """The ACLs that Sluice has created for the hold, or is about to create."""
-        return cluster_deny_acls(self.on_cluster).union(
+    @cached_property
+    def rules(self) -> frozenset[AclBinding]:
+        """The ACLs that Sluice has created for the hold, or is about to create. Every other hold reads them too."""
+        return frozenset(cluster_deny_acls(self.on_cluster)).union(
             *(topic_deny_acls(name, topic.denied) for name, topic in self.topics.items())
         )
 
