@@ -19,7 +19,7 @@ from sluice.cli.revoke_deleted_user import end_grace, read_user_cluster
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.plan.read_only import is_read_only
-from sluice.plan.renames import TRACKING_ANNOTATION
+from sluice.plan.renames import has_tracking_id
 from sluice.plan.text import join_some, name_items
 from sluice.plan.times import format_duration, format_time
 from sluice.plan.user.acl_and_quota_changes import has_external_credentials, has_no_credentials
@@ -41,7 +41,7 @@ async def run_new_keys(kube: Kube, name: str, reason: str, seconds: int, revoke:
 
 async def request_new_keys(kube: Kube, user: User, reason: str, seconds: float, *, revoke: bool) -> int:
     """Annotate a User to rotate or revoke its credentials, and wait for its status; return the exit code."""
-    if revoke and user.deleting and TRACKING_ANNOTATION in user.annotations and _loses_access_by_deletion(user):
+    if revoke and user.deleting and has_tracking_id(user.annotations) and _loses_access_by_deletion(user):
         return await end_grace(kube, user, reason, seconds)
     cluster = await read_user_cluster(kube, user)
     needless = None if revoke else explain_needless_rotation(user)

@@ -7,6 +7,7 @@ the new object may still arrive.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -14,7 +15,7 @@ from sluice.api.objects import KINDS, Body, Cluster
 from sluice.plan.ownership import allows_namespace, has_in_kafka, name_in_kafka
 from sluice.plan.tenant.prefixes import Tenancy
 
-TRACKING_ANNOTATION: Final = "argocd.argoproj.io/tracking-id"
+_TRACKING_ANNOTATION: Final = "argocd.argoproj.io/tracking-id"
 _GRACE_SECONDS: Final = 30
 GRACE: Final = timedelta(seconds=_GRACE_SECONDS)
 GRACE_TEXT: Final = f"{_GRACE_SECONDS} seconds"
@@ -24,9 +25,14 @@ _CERTAINLY_OVER: Final = timedelta(minutes=5)
 """The age of a deletion that no difference of clocks explains. Restarts of the operator can't delay it further."""
 
 
+def has_tracking_id(annotations: Mapping[str, str]) -> bool:
+    """Whether Argo CD has marked the object with these annotations as a part of an Application."""
+    return bool(annotations.get(_TRACKING_ANNOTATION))
+
+
 def is_tracked_by_argo_cd(body: Body) -> bool:
-    """Whether Argo CD has marked the object as a part of an Application."""
-    return bool((body["metadata"].get("annotations") or {}).get(TRACKING_ANNOTATION))
+    """The result of `has_tracking_id` for an object that isn't parsed."""
+    return has_tracking_id(body["metadata"].get("annotations") or {})
 
 
 def count_grace_left(body: Body, waited_seconds: float, now: datetime) -> float:
@@ -39,11 +45,12 @@ def count_grace_left(body: Body, waited_seconds: float, now: datetime) -> float:
 def describe_grace(kind: str) -> str:
     """The message of a deleted object during its grace period."""
     message = (
-        f"this {kind} is deleted after {GRACE_TEXT}, because Argo CD may be renaming it. If a new {kind} for the same "
-        f"{KINDS[kind].noun} is created in that time, it takes over"
+        f"this {kind} is deleted after {GRACE_TEXT}, because Argo CD may be renaming it. If a {kind} with another "
+        f"name is created for the same {KINDS[kind].noun} in that time, it takes over. Applying this {kind} again "
+        "doesn't cancel the deletion"
     )
     if kind == "User":
-        return f"{message}. Until then, clients keep their access. To end it now, run kubectl sluice revoke user"
+        return f"{message}. Clients still have access. To end it now, run kubectl sluice revoke user"
     return message
 
 

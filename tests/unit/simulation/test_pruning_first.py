@@ -1,12 +1,13 @@
 """Stories of Argo CD, which prunes before it applies. Most acts check their own outcome."""
 
 import logging
+from unittest.mock import patch
 
 import pytest
 
 from sluice.api.objects import Key
 from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 from tests.simulation.themes import THEMES
 
 WITH_KEYS, WITHOUT_KEYS = 1, 2
@@ -186,6 +187,21 @@ def test_a_cluster_whose_users_remain_is_deleted_after_30_seconds(external):
     assert external.users.read_credentials(USER).list_principals(external)
 
 
+def test_a_deleted_cluster_waits_for_as_long_as_its_users_keep_disappearing(external):
+    """The deletion of an Application with thousands of objects takes minutes."""
+    users = [USER._replace(name=f"app-{number}") for number in range(8)]
+    for user in users:
+        create_tracked(external, user)
+    credentials = [external.users.read_credentials(user) for user in users]
+    external.delete(CLUSTER)
+    for user in users:
+        external.wait(20)
+        external.delete(user)
+    external.wait(5)
+    assert external.get(CLUSTER) is None
+    assert [one.login for one in credentials if one.list_principals(external)] == []
+
+
 def test_a_user_that_argo_cd_does_not_track_keeps_its_access_if_it_is_deleted_after_its_cluster(external):
     by_hand = Key("User", "shop", "by-hand")
     create_tracked(external)
@@ -223,3 +239,28 @@ def test_the_log_lists_the_logins_that_remain_after_the_namespace_of_the_cluster
     external.delete(Key("Namespace", "", CLUSTER.namespace))
     external.wait(5)
     assert f"clients that log in as {login} keep their access" in caplog.text
+
+
+def count_acl_requests(simulation, seconds):
+    with patch.object(simulation.kafka, "before_request") as hook:
+        simulation.wait(seconds)
+    return sum(call.args[0].api == "DescribeAcls" for call in hook.call_args_list)
+
+
+@pytest.mark.parametrize(("has_principal", "most_requests"), [(False, 0), (True, 30)])
+def test_users_that_wait_for_the_names_of_secrets_do_not_each_list_all_acls(has_principal, most_requests):
+    with Simulation((ExternalCluster,), WITHOUT_KEYS) as simulation:
+        users = [USER._replace(name=f"app-{number}") for number in range(6)]
+        for user in users:
+            if has_principal:
+                create_tracked(simulation, user)
+            simulation.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "shop", "name": user.name}})
+            simulation.apply(*user, USER_SPEC | {"secretName": user.name})
+            simulation.wait(0.7)
+        simulation.wait(10)
+        assert count_acl_requests(simulation, 60) <= most_requests
+
+        for user in users:
+            simulation.delete(Key("Secret", "shop", user.name))
+        simulation.wait(7)
+        simulation.expect_ready(*users)

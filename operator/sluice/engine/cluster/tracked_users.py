@@ -7,7 +7,7 @@ MessagingCluster, Sluice couldn't connect to it.
 from __future__ import annotations
 
 import asyncio
-from typing import Final
+from typing import Final, NamedTuple
 
 from sluice.api.objects import Body, Cluster, Key
 from sluice.engine.runtime.bulk import cluster_key_of
@@ -21,13 +21,19 @@ _LONGEST_DELAY_SECONDS: Final = 120.0
 """Kafka may be gone for ever. Users that are left afterwards report the logins that remain."""
 
 
+class _FewestUsers(NamedTuple):
+    """The lowest number of Users that a deleted cluster has had, and the time at which it was reached."""
+
+    users: int
+    since: float
+
+
 class TrackedUsers:
     """Gives an external cluster a finalizer while Argo CD tracks one of its Users, and delays its deletion."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._since: dict[Key, float] = context.index.make_cluster_cache()
-        """Start of each cluster's wait. The deletion may be older, if no operator ran."""
+        self._fewest: dict[Key, _FewestUsers] = context.index.make_cluster_cache()
         context.index.subscribe(self._note_user_change)
 
     def _note_user_change(self, key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
@@ -49,12 +55,19 @@ class TrackedUsers:
             await add_finalizer(self._context, cluster)
 
     def delays_deletion(self, cluster: Cluster) -> bool:
-        """Whether a deleted cluster waits for Users that are being deleted, or whose deletion may still follow."""
+        """Whether a deleted cluster waits for Users that are being deleted, or whose deletion may still follow.
+
+        The wait starts again whenever a User is gone, because deleting thousands takes longer than any fixed time.
+        """
         users = self._list_users(cluster)
         if not users:
             return False
         now = asyncio.get_running_loop().time()
-        waited = now - self._since.setdefault(cluster.key, now)
+        fewest = self._fewest.get(cluster.key)
+        if fewest is None or len(users) < fewest.users:
+            fewest = _FewestUsers(len(users), now)
+            self._fewest[cluster.key] = fewest
+        waited = now - fewest.since
         if any("deletionTimestamp" in user["metadata"] for user in users):
             return waited < _LONGEST_DELAY_SECONDS
         return waited < GRACE.total_seconds()

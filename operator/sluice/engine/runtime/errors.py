@@ -14,9 +14,11 @@ class UserError(Exception):
     Attributes:
         retry_after: seconds until the next reconciliation, if one is needed even without a change.
         keeps_measurements: the measurements in the status are current, although the reconciliation has failed.
+        in_step: retry at the next multiple of ``retry_after``, so that all objects with this error are due together.
     """
 
     keeps_measurements = False
+    in_step = False
 
     def __init__(self, reason: Reason, message: str, retry_after: float | None = None) -> None:
         super().__init__(message)

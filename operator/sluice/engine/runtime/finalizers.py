@@ -12,7 +12,7 @@ from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ConflictError, NotFoundError
 from sluice.plan.read_only import says_read_only
-from sluice.plan.renames import TRACKING_ANNOTATION
+from sluice.plan.renames import has_tracking_id
 
 
 def finalizer_of(kind: str) -> str:
@@ -97,7 +97,7 @@ def keeps_cluster_for_users(cluster: Mapping[str, Any]) -> bool:
 
 def is_awaited_by_cluster(resource: AnyResource) -> bool:
     """Whether this is a User that Argo CD tracks. Only for those does the deletion of an external cluster wait."""
-    return resource.key.kind == "User" and bool(resource.annotations.get(TRACKING_ANNOTATION))
+    return resource.key.kind == "User" and has_tracking_id(resource.annotations)
 
 
 async def cleanup_duty(context: Context, cluster: Key, namespace: str, *, is_awaited: bool = False) -> DueCleanup:

@@ -289,8 +289,11 @@ class ReconcileLoop:
                 return "waiting"
             case UserError() | KafkaRefusedError():
                 await self._report_error(key, result.reason, result.message, stalled=True, is_measured=is_measured)
-                refusal_delay = refusal_retry_delay(self._read_leniently(key), self.context.clock()) * stretch
-                self._schedule_next(key, refusal_delay if isinstance(result, KafkaRefusedError) else result.retry_after)
+                if isinstance(result, UserError):
+                    self._schedule_next(key, result.retry_after, in_step=result.in_step)
+                else:
+                    refusal_delay = refusal_retry_delay(self._read_leniently(key), self.context.clock())
+                    self._schedule_next(key, refusal_delay * stretch)
                 return "user_error"
             case NotLeaderError():
                 outcome = "not_leader"

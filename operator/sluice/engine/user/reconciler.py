@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.base import Condition
-from sluice.api.objects import Cluster, Key, User
+from sluice.api.base import Condition, ConditionType
+from sluice.api.objects import Cluster, Key, User, find_condition
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType
 from sluice.engine.runtime import conditions
@@ -105,6 +105,7 @@ class UserReconciler:
             for_each(_check_spec),  # the checks that need no Kafka come first, so that an outage hides no mistake
             _check_owners,
             for_each(_check_listener),
+            for_each(_recheck_secret_name),
             lambda scan: connect_to_cluster(scan, allow_standby=True),
             for_each(_check_not_own),  # the connection shows whom Sluice logs in as
             self._observe_and_apply,
@@ -381,6 +382,19 @@ async def _check_listener(scan: UserScan, user: User) -> None:
             f"MessagingCluster {cluster.name} is external, so Sluice can't sign certificates that it trusts: use"
             f" authentication: {SCRAM}",
         )
+
+
+async def _recheck_secret_name(scan: UserScan, user: User) -> None:
+    """Raise a `UserError` if a new User still waits for the name of its Secret.
+
+    That is checked every few seconds, and the later steps may list all ACLs. A User with a principal has to pass them,
+    because it may have ACLs to lose.
+    """
+    ready = find_condition(user, ConditionType.READY)
+    if ready is None or ready.reason != Reason.CONFLICT.value or user.status.user_name is not None:
+        return
+    if not has_external_credentials(user.spec) and not has_no_credentials(user.spec):
+        await read_user_secret(scan.context, user)
 
 
 async def _check_not_own(scan: UserScan, user: User) -> None:

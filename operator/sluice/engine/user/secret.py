@@ -170,6 +170,15 @@ def list_secret_names(user: User) -> list[str]:
     return sorted({secret_name(user), user.status.secret_name or secret_name(user)})
 
 
+class _NameTakenError(UserError):
+    """Another Secret has the name that a User wants. Many Users may wait for long, so they share their requests."""
+
+    in_step = True
+
+    def __init__(self, message: str) -> None:
+        super().__init__(Reason.CONFLICT, message, _NAME_TAKEN_SECONDS)
+
+
 async def read_user_secret(context: Context, user: User) -> UserSecret:
     """Read the User's Secret; under its previous name if ``spec.secretName`` has just changed.
 
@@ -181,17 +190,13 @@ async def read_user_secret(context: Context, user: User) -> UserSecret:
     secret = await _get_secret(context, user.namespace, name)
     if secret is not None and not is_secret_of_user(secret, user.namespace, user.name):
         if belongs_to_strimzi(secret):
-            raise UserError(
-                Reason.CONFLICT,
+            raise _NameTakenError(
                 f"Secret {name} belongs to Strimzi, so Sluice doesn't change it. Set another name in spec.secretName. "
-                "To keep a KafkaUser's password, refer to its Secret in spec.passwordSecretRef",
-                _NAME_TAKEN_SECONDS,
+                "To keep a KafkaUser's password, refer to its Secret in spec.passwordSecretRef"
             )
-        raise UserError(
-            Reason.CONFLICT,
+        raise _NameTakenError(
             f"Secret {name} already exists and doesn't belong to this User, so Sluice doesn't change it. Set another "
-            "name in spec.secretName. Delete the Secret only if no other User or application needs it",
-            _NAME_TAKEN_SECONDS,
+            "name in spec.secretName. Delete the Secret only if no other User or application needs it"
         )
     if secret is None and previous and previous != name:  # renamed: the credentials stay the same
         secret = await find_own_secret(context, user, previous)
