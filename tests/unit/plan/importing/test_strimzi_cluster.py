@@ -354,6 +354,13 @@ def test_settings_are_kept_unless_the_new_brokers_cannot_use_them() -> None:
     assert find_spec(convert(build_kafka(version="4.3.1"), build_pool()))["version"] == "4.3.1"
 
 
+@pytest.mark.parametrize(("key", "value"), [("cordoned.log.dirs", "*"), ("log.dir.failure.timeout.ms", 1)])
+def test_a_setting_that_strimzi_ignores_does_not_take_effect_in_the_new_cluster(key: str, value: object) -> None:
+    result = convert(build_kafka(config={key: value}), build_pool())
+    assert key not in find_spec(result)["config"]
+    assert has_line(result.ignored, f"spec.kafka.config.{key}", "Strimzi ignores")
+
+
 def test_inline_log_levels_are_converted_in_both_notations() -> None:
     loggers = {
         "rootLogger.level": "warn",

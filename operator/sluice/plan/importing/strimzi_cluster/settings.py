@@ -27,7 +27,9 @@ _FUTURE_LIMIT: Final = "log.message.timestamp.after.max.ms"
 _NO_LIMIT: Final = str(2**63 - 1)
 _SUCCESSORS: Final = {"log.message.timestamp.difference.max.ms": ("log.message.timestamp.before.max.ms", _FUTURE_LIMIT)}
 _OBSOLETE: Final = ("inter.broker.protocol.version", "log.message.format.version", "zookeeper.")
-_IGNORED_BY_STRIMZI: Final = re.compile(r"(advertised|password|security)\..*|broker\.(?!session\.|heartbeat\.).*")
+_IGNORED_BY_STRIMZI: Final = re.compile(
+    r"(advertised|log\.dir|password|security)\..*|broker\.(?!session\.|heartbeat\.).*|cordoned\.log\.dirs"
+)
 _PROVIDED_VALUE: Final = re.compile(r"\$\{\w+:[^-].*\}")
 _ROOT_LEVELS: Final = ("kafka.root.logger.level", "rootLogger.level")
 
