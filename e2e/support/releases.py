@@ -126,6 +126,12 @@ def _build(commit: str, target: Path) -> None:
     shutil.rmtree(folder)
 
 
+def find_release_code(commit: str) -> Path:
+    """The folder in the cache with the files of a release, ready to be run."""
+    cached = cached_folder(f"release-code-{commit}", commit, lambda folder: unpack_release(commit, folder / "code"))
+    return (cached / "code").resolve()
+
+
 def unpack_release(commit: str, folder: Path) -> None:
     """Create a folder with the files of a release, and with the compiled library of its workers."""
     done = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True)

@@ -21,8 +21,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.releases import FOURTH, PREVIOUS, is_known, unpack_release
-from hack.cache import cached_folder
+from e2e.support.releases import FOURTH, PREVIOUS, find_release_code, is_known
 
 OF_OTHER_REGIONS = (FOURTH, PREVIOUS)
 """The oldest and the newest release that a standby in another region may still run."""
@@ -51,8 +50,7 @@ def run_in_release(function, *arguments, commit=PREVIOUS):
     """
     if not is_known(commit):
         pytest.skip(f"this checkout doesn't have commit {commit}")
-    cached = cached_folder(f"release-code-{commit}", commit, lambda folder: unpack_release(commit, folder / "code"))
-    code = (cached / "code").resolve()
+    code = find_release_code(commit)
     source = textwrap.dedent(inspect.getsource(function))
     with tempfile.TemporaryDirectory() as folder:
         result = Path(folder) / "result"

@@ -15,6 +15,8 @@ from sluice.api.pods import WorkerPodTemplate
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.replay_estimate import ReplayEstimate
 from sluice.api.replay_pace import Pace
+from sluice.api.replay_phase import ENDED as ENDED
+from sluice.api.replay_phase import ReplayPhase as ReplayPhase
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_progress import ReplayProgress as ReplayProgress
 from sluice.api.replay_redrive import Redrive
@@ -453,35 +455,6 @@ def _require_part(part: Part | None) -> Part:
     if part is None:
         raise LookupError("it is a ReplayJob of another mode")
     return part
-
-
-class ReplayPhase(StrEnum):
-    """Phase of a replay, for display only: the conditions are authoritative."""
-
-    PENDING = "Pending"
-    PLANNED = "Planned"
-    AWAITING_APPROVAL = "AwaitingApproval"
-    RUNNING = "Running"
-    SUSPENDED = "Suspended"
-    COMPLETED = "Completed"
-    ALREADY_COMPLETED = "AlreadyCompleted"
-    FAILED = "Failed"
-    CANCELLED = "Cancelled"
-    REFUSED = "Refused"
-    UNDONE = "Undone"
-
-
-ENDED: Final = frozenset(
-    {
-        ReplayPhase.COMPLETED,
-        ReplayPhase.ALREADY_COMPLETED,
-        ReplayPhase.FAILED,
-        ReplayPhase.CANCELLED,
-        ReplayPhase.REFUSED,
-        ReplayPhase.UNDONE,
-    }
-)
-"""Phases that nothing follows by itself; a completed Rewind may still be undone."""
 
 
 class Wanted(StrEnum):

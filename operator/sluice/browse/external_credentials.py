@@ -13,8 +13,8 @@ from sluice.browse.permitted_reads import get_if_permitted
 from sluice.browse.session import NoUserError
 from sluice.kafka.secret_login import list_login_keys, with_login, with_strimzi_login
 from sluice.kafka.settings import ConnectionSettings, with_port
+from sluice.kube.certificate_blocks import only_certificates
 from sluice.kube.client import Kube
-from sluice.kube.pki import only_certificates
 from sluice.manifests.metadata import decode_secret
 
 External = Mapping[str, Any]

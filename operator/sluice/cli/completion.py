@@ -14,6 +14,7 @@ from typing import Any, Final
 import typer
 from typer.core import TyperGroup
 
+from sluice.cli.command_selection import select_command
 from sluice.cli.usage_errors_and_suggestions import move_kubectl_flags
 
 _FILES: Final = ":0"
@@ -54,7 +55,7 @@ def print_completions() -> None:
     from sluice.cli.main import app
 
     *words, typed = sys.argv[1:] or [""]
-    print(*list_completions(typer.main.get_command(app), words, typed), sep="\n")
+    print(*list_completions(typer.main.get_command(select_command(app, words)), words, typed), sep="\n")
 
 
 def list_completions(command: Any, words: Sequence[str], typed: str) -> list[str]:

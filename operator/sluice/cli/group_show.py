@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import typer
 
@@ -23,18 +23,12 @@ from sluice.api.group_dead_letters import DeadLettersReport
 from sluice.api.group_lag import REPORT_ANNOTATION, LagReport, MembershipStatus
 from sluice.api.objects import Body, ConsumerGroup, Key, cluster_key, find_condition, parse
 from sluice.api.reasons import Reason
-from sluice.browse.listings import describe_group
-from sluice.browse.listings_sources import ListingSources
-from sluice.browse.session import BrowseError
-from sluice.browse.user_directory import read_user_directory
-from sluice.cli.browse.listing_session import ListingTarget, run_listing
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
 from sluice.cli.printing import format_fields, format_line, format_output, format_table, join_sections
 from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail, split_namespace
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
-from sluice.plan.browse.group_views import GroupDetails
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.browse.user_acls import KafkaPermission
 from sluice.plan.group.error_budget import compute_budget, describe_budget, update_breaches
@@ -44,8 +38,13 @@ from sluice.plan.group.stuck_partitions import format_next_record, format_skip_c
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
 
+if TYPE_CHECKING:
+    from sluice.plan.browse.group_views import GroupDetails
+
 ANSWER_SECONDS: Final = 30.0
+_FIRST_POLL_SECONDS: Final = 0.02
 _POLL_SECONDS: Final = 0.2
+"""The pauses between reads of the ConsumerGroup grow to this length. Most reports arrive much sooner."""
 _RECOVERY_SECONDS: Final = 1.0
 """Time to wait for a report although Ready says that the cluster is down: it may have recovered since."""
 _MAY_NOT_ASK: Final = (
@@ -69,23 +68,48 @@ def run_show(name: str, flags: AccessFlags, output: str | None = None, *, watch:
     """
     group = None
     if flags.config is None or flags.cluster is not None:
-        name, flags, group = _look_up(name, flags, flags.namespace, flags.context)
+        result = _try_operator(name, flags, output, watch, flags.namespace, flags.context)
+        if isinstance(result, int):
+            return result
+        name, flags, group = result
     if group is not None:
-        asks_operator = not watch and flags.user is None and flags.config is None
-        code = _show_report(group, output, group.namespace, flags.context) if asks_operator else None
-        if code is not None:
-            return code
         name = group_id(group)
         flags = replace(flags, cluster=_name_cluster(group))
+    return _show_from_kafka(name, flags, group, output, watch=watch)
+
+
+@with_kubernetes
+async def _try_operator(
+    kube: Kube, text: str, flags: AccessFlags, output: str | None, watch: bool, namespace: str
+) -> int | tuple[str, AccessFlags, ConsumerGroup | None]:
+    """Print the operator's report and return the exit code. If Kafka is to be queried, return what `_look_up` found."""
+    name, flags, group = await _look_up(kube, text, flags, namespace)
+    code = None
+    if group is not None and not watch and flags.user is None and flags.config is None:
+        code = await _show_report(kube, group, output)
+    return (name, flags, group) if code is None else code
+
+
+def _show_from_kafka(
+    name: str, flags: AccessFlags, group: ConsumerGroup | None, output: str | None, *, watch: bool
+) -> int:
+    """Print a group as Kafka describes it. The imports are late, because a report needs no client of Kafka."""
+    from sluice.browse.listings import describe_group
+    from sluice.browse.listings_sources import ListingSources
+    from sluice.browse.session import BrowseError
+    from sluice.cli.browse.listing_session import ListingTarget, run_listing
 
     async def read(target: ListingTarget) -> GroupDetails:
-        body = await _read_body(target.kube, group.key) if group and target.kube else None
+        body = None
+        if group and target.kube:
+            body = await target.kube.get(API_VERSION, *group.key)
+            if body is None:
+                raise BrowseError(f"{group.key} has been deleted")
         return await describe_group(ListingSources(*target[:4]), name, body)
 
     return run_listing(flags, None, read, _format_details, output, watch=watch)
 
 
-@with_kubernetes
 async def _look_up(
     kube: Kube, text: str, flags: AccessFlags, namespace: str
 ) -> tuple[str, AccessFlags, ConsumerGroup | None]:
@@ -131,17 +155,15 @@ def _name_cluster(group: ConsumerGroup) -> str:
     return "/".join(cluster_key(group.spec.cluster_ref, group.namespace)[1:])
 
 
-@with_kubernetes
-async def _show_report(kube: Kube, group: ConsumerGroup, output: str | None, _namespace: str) -> int | None:
+async def _show_report(kube: Kube, group: ConsumerGroup, output: str | None) -> int | None:
     """Print a ConsumerGroup as the operator measures it now, and return the exit code.
 
     Returns None without printing if the person may not ask the operator, but can use a User that may ask Kafka.
     """
-    try:
-        group, missing = await _request_report(kube, group)
-    except BrowseError as error:
-        fail(str(error))
+    group, missing = await _request_report(kube, group)
     if missing == _MAY_NOT_ASK:
+        from sluice.browse.user_directory import read_user_directory  # late: it loads the client of Kafka
+
         users = await read_user_directory(kube, group.namespace, cluster_key(group.spec.cluster_ref, group.namespace))
         if (await users.combine(KafkaPermission("Describe", "Group", (group_id(group),)))).users:
             return None
@@ -169,7 +191,7 @@ def _explain_unmeasured_topics(group: ConsumerGroup) -> str | None:
 
 async def _read_body(kube: Kube, key: Key) -> Body:
     if (body := await kube.get(API_VERSION, *key)) is None:
-        raise BrowseError(f"{key} has been deleted")
+        fail(f"{key} has been deleted")
     return body
 
 
@@ -203,7 +225,7 @@ async def _request_report(kube: Kube, group: ConsumerGroup) -> tuple[ConsumerGro
     """Ask the operator to measure the lag; return the ConsumerGroup, and the reason if it has no new report.
 
     Raises:
-        BrowseError: the ConsumerGroup was deleted meanwhile.
+        typer.Exit: the ConsumerGroup was deleted meanwhile.
     """
     if group.paused:
         return group, "the ConsumerGroup is paused"
@@ -240,7 +262,7 @@ async def _await_report(kube: Kube, before: ConsumerGroup) -> tuple[ConsumerGrou
             )
         if REPORT_ANNOTATION not in group.annotations:  # another user's ``group show`` has removed it
             await annotate_resource(kube, group, {REPORT_ANNOTATION: secrets.token_hex(4)})
-        await asyncio.sleep(_POLL_SECONDS)
+        await asyncio.sleep(min(_FIRST_POLL_SECONDS + waited / 4, _POLL_SECONDS))
 
 
 def _explain_no_cluster(group: ConsumerGroup) -> str | None:

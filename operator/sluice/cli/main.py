@@ -16,8 +16,11 @@ from typing import Any, Final
 import typer
 
 from sluice.cli import commands, container_commands
+from sluice.cli.command_selection import select_command
 from sluice.cli.usage_errors_and_suggestions import KubectlGroup
 
+_FIRST_GC_THRESHOLD: Final = 250_000
+"""More objects than a command creates while it imports its modules."""
 _GC_THRESHOLD: Final = 50_000
 _HELP = """Sluice: a Kubernetes operator for Apache Kafka with bounded, exactly-once, audited replay.
 
@@ -44,7 +47,8 @@ class SluiceProgram(typer.Typer):
         if args is None and os.path.basename(sys.argv[0]) == "kubectl-sluice":
             options.setdefault("prog_name", "kubectl sluice")
             _collect_garbage_rarely()
-        return super().__call__(args, **options)
+        selected = select_command(self, sys.argv[1:] if args is None else args)
+        return typer.Typer.__call__(selected, args, **options)
 
 
 def _collect_garbage_rarely() -> None:
@@ -52,13 +56,15 @@ def _collect_garbage_rarely() -> None:
 
     These objects live until the process exits. The operator and the workers keep the default, which needs less memory.
     """
-    gc.set_threshold(_GC_THRESHOLD)
+    gc.set_threshold(_FIRST_GC_THRESHOLD)
+    gc.callbacks.append(lambda *_: gc.set_threshold(_GC_THRESHOLD))
     atexit.register(gc.freeze)  # otherwise Python searches all objects for garbage when it exits
 
 
 app = SluiceProgram(
     name="sluice",
     cls=KubectlGroup,
+    callback=lambda: None,  # without one, typer would replace the group with its only selected command
     epilog="-n, --context and --kubeconfig can come before or after the command, as with kubectl. Specify an object "
     "as NAME or NAMESPACE/NAME.",
     context_settings={"help_option_names": ["-h", "--help"]},

@@ -25,7 +25,6 @@ from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
-from sluice.kube.pki import certificate_expiry
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.browse.cluster_view import ClusterSummary, NodeSummary, describe_listener, summarise_cluster
 from sluice.plan.browse.group_views import GroupListing
@@ -190,6 +189,8 @@ async def _read_ca_expiry(kube: Kube, cluster: Body) -> datetime | None:
     """The end of the CA that clients trust, from its public Secret, where the status doesn't have it."""
     status = cluster.get("status") or {}
     if "keys" not in status and "caSecretName" in status:
+        from sluice.kube.pki import certificate_expiry  # late: it loads cryptography
+
         with suppress(ForbiddenError):  # shown as unknown
             secret = await kube.get("v1", "Secret", cluster["metadata"]["namespace"], status["caSecretName"])
             return certificate_expiry(decode_secret(secret).get("ca.crt", ""))
@@ -309,16 +310,20 @@ async def _list_objects(kube: Kube, namespace: str | None) -> tuple[list[Body], 
     """Sluice's objects in the order of their kinds, and the kinds that the person may not list."""
     bodies: list[Body] = []
     hidden: list[str] = []
-    for kind in KINDS:
-        try:
-            bodies += await kube.list(API_VERSION, kind, namespace)
-        except NotFoundError:
-            if kind != "Archive":  # which the CRDs of earlier releases lack
-                raise
-        except ForbiddenError as error:
+    listings = await asyncio.gather(
+        *(kube.list(API_VERSION, kind, namespace) for kind in KINDS), return_exceptions=True
+    )
+    for kind, listed in zip(KINDS, listings, strict=True):
+        if isinstance(listed, NotFoundError) and kind == "Archive":  # which the CRDs of earlier releases lack
+            continue
+        if isinstance(listed, ForbiddenError):
             hidden.append(f"{kind}s")
-            if error.code == 401 or len(hidden) == len(KINDS):
-                raise
+            if listed.code == 401 or len(hidden) == len(KINDS):
+                raise listed
+        elif isinstance(listed, BaseException):
+            raise listed
+        else:
+            bodies += listed
     if not bodies and namespace is not None:
         await require_namespace(kube, namespace)
     return bodies, hidden

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ipaddress
-import re
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -24,7 +23,6 @@ _BACKDATED: Final = timedelta(minutes=10)
 """Clocks of nodes may be behind ours."""
 _LONGEST_CURVE_KEY: Final = 500
 """Characters of PEM. Only longer (RSA) keys are cached: thousands of Users' keys would evict them."""
-_CERTIFICATE: Final = re.compile(r"-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----[^-]*-----END \1-----")
 
 _Signer = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
@@ -146,11 +144,6 @@ def certificates_in(pem: str) -> list[str]:
 def first_certificate(pem: str) -> str:
     """The first certificate of a PEM text, normalized; empty if there is none."""
     return next(iter(certificates_in(pem)), "")
-
-
-def only_certificates(pem: str) -> str:
-    """The certificate blocks of a user's PEM file, unchanged, without the private key that it may also contain."""
-    return "".join(f"{block[0]}\n" for block in _CERTIFICATE.finditer(pem))
 
 
 def leaf_certificates(pem: str) -> dict[str, str]:

@@ -4,23 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from datetime import datetime
+from functools import cache
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import KINDS, Body, Cluster, ConsumerGroup, Key, User, find_condition, key_of
-from sluice.plan.tenant.prefixes import Tenancy
 
 EVERY_NAMESPACE: Final = "*"
 
 
-_NAMED_BY: Final = {name: kind.name_field for name, kind in KINDS.items()}
-"""Field with the name in Kafka: in the spec, if it isn't the object's own, and in the status once it was applied."""
+@cache
+def _find_name_field(kind: str) -> str:
+    """Field with the name in Kafka: in the spec, if it isn't the object's own, and in the status once it's applied."""
+    return KINDS[kind].name_field if kind in KINDS else ""
 
 
 def name_in_kafka(body: Body) -> str:
     """The name in Kafka that an object claims, without reading the whole object into types."""
     spec = body.get("spec") or {}
-    name: str = spec.get(_NAMED_BY.get(body["kind"], "")) or body["metadata"]["name"]
+    name: str = spec.get(_find_name_field(body["kind"])) or body["metadata"]["name"]
     return name
 
 
@@ -33,6 +35,8 @@ def find_owners(bodies: Iterable[Body], cluster: Cluster) -> dict[str, Key]:
     An object keeps a name outside its tenant's prefixes only if it has that already: a principal as long as the User
     exists, a topic or group until an object of the right tenant claims it.
     """
+    from sluice.plan.tenant.prefixes import Tenancy  # late: it loads the models of several kinds
+
     # The best claim to each name so far, with its rank. The lowest rank wins.
     best: dict[str, tuple[tuple[bool, bool, bool, str, str, str], Body]] = {}
     tenancy = Tenancy(cluster)
@@ -51,7 +55,7 @@ def describe_name_conflict(kind: str, name: str, owner: Key) -> str:
     noun = KINDS[kind].noun
     return (
         f"{noun} {name} belongs to {owner}, which claimed it first: delete one of the two objects, or use a different "
-        f"spec.{_NAMED_BY[kind]}"
+        f"spec.{_find_name_field(kind)}"
     )
 
 
@@ -66,7 +70,7 @@ def previous_owners(bodies: Iterable[Body], taken: Mapping[str, Key]) -> list[Ke
 
 def has_in_kafka(body: Body, name: str) -> bool:
     """Whether the object's status shows that it manages the topic, group or user with this name."""
-    return (body.get("status") or {}).get(_NAMED_BY.get(body["kind"], "")) == name
+    return (body.get("status") or {}).get(_find_name_field(body["kind"])) == name
 
 
 def _rank(body: Body, name: str) -> tuple[bool, bool, str, str, str]:

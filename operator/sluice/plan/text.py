@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from sluice.plan.kafka_types import TopicPartition
+if TYPE_CHECKING:
+    from sluice.plan.kafka_types import TopicPartition
 
 _NAMED: Final = 5
 _PLAIN_WORD: Final = re.compile(r"[a-z]+('s)?,? ")

@@ -6,18 +6,17 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from typing import Final, NoReturn
+from typing import TYPE_CHECKING, Final, NoReturn
 
 import typer
-from rich.console import Console, Group
-from rich.live import Live
-from rich.segment import SegmentLines
-from rich.text import Text
 
 from sluice.browse.session import BrowseError
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import KubeError
 from sluice.plan.times import format_duration, format_time
+
+if TYPE_CHECKING:
+    from rich.console import Console
 
 INTERVAL_SECONDS: Final = 2.0
 PATIENCE_SECONDS: Final = 10.0
@@ -62,6 +61,8 @@ async def keep_live(
 
 def make_console() -> Console:
     """A console for standard output that doesn't read users' text, such as ``[b]`` or ``:bank:``, as markup."""
+    from rich.console import Console  # late: a listing without -w needs none of it
+
     return Console(markup=False, emoji=False, highlight=False)
 
 
@@ -72,6 +73,10 @@ def _describe_stale(read_at: str, cause: str) -> str:
 @contextmanager
 def _redraw(console: Console) -> Iterator[Draw]:
     """Draw each view over the one before, cut to the terminal's height."""
+    from rich.console import Group
+    from rich.live import Live
+    from rich.segment import SegmentLines
+    from rich.text import Text
 
     def draw(view: str, read_at: str, cause: str | None) -> None:
         foot = Text(f"Read at {read_at}. Press Ctrl-C to stop.", "dim")

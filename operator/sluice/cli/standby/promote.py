@@ -25,9 +25,9 @@ from sluice.cli.standby import objects
 from sluice.cli.standby.users import wait_for_users
 from sluice.cli.usage_errors_and_suggestions import fail, is_interactive, list_place_flags
 from sluice.kube.client import Kube
-from sluice.plan.browse.standby_view import describe_delay_before_failover
 from sluice.plan.handover.closure import was_demoted
 from sluice.plan.standby.open_now import format_open_now, opens_now
+from sluice.plan.standby.status import describe_delay_before_failover
 from sluice.plan.text import join_sentences
 from sluice.plan.times import format_duration
 

@@ -34,8 +34,8 @@ from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.secret_login import list_login_keys, with_login, with_strimzi_login
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.tokens import OAUTHBEARER
+from sluice.kube.certificate_blocks import only_certificates
 from sluice.kube.client import Kube
-from sluice.kube.pki import only_certificates
 from sluice.plan.cluster.spec_brokers import read_spec_brokers
 from sluice.plan.cluster.starting_brokers import StartingBrokers
 from sluice.plan.ownership import allows_namespace, find_meant_cluster

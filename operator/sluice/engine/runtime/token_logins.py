@@ -12,7 +12,7 @@ from sluice.api.objects import Cluster, Key
 from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.kafka.token_sources import AwsIam, AwsKeys, ClientCredentials, find_region
 from sluice.kafka.tokens import RenewedToken, Token, TokenError, TokenProvider, TokenSource
-from sluice.kube.pki import only_certificates
+from sluice.kube.certificate_blocks import only_certificates
 
 
 class SecretReader(Protocol):

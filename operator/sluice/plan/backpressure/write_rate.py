@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from sluice.api.user import Operation, Permission, ResourceType
 from sluice.plan.kafka_types import AclBinding, TopicPartition
-from sluice.plan.user.acl_lockout import acl_covers
+from sluice.plan.user.acl_coverage import acl_covers
 
 RECOMPRESSED: Final = 10
 """Factor for topics that brokers compress themselves: quotas count the bytes that arrive, not those that are stored."""

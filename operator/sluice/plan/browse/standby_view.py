@@ -8,9 +8,8 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.restore import RestorePhase, RestoreStatus
-from sluice.api.standby import PreviousPrimaryState, StandbyState, StandbyStatus
+from sluice.api.standby import PreviousPrimaryState, StandbyState
 from sluice.plan.browse.object_views import JsonView
-from sluice.plan.standby.status import measure_delay_seconds
 from sluice.plan.text import name_items
 from sluice.plan.times import format_duration, format_time
 
@@ -77,15 +76,3 @@ def summarise_standby(restore: RestoreStatus | None, now: datetime) -> StandbySu
 def describe_kept_copies(topics: Sequence[str]) -> str:
     """The noun phrase for the topics in ``lostOnPrimary``."""
     return f"an outdated copy of {name_items('topic', topics)}, of which the primary has lost records"
-
-
-def describe_delay_before_failover(standby: StandbyStatus, now: datetime) -> str:
-    """The standby's delay at this moment, however old its status is, and what it means for a failover."""
-    if standby.complete_until is None:
-        return "the standby's delay is unknown, because it hasn't reported a time up to which it has all records"
-    # The operator's own measurement is a lower limit, in case this computer's clock is behind.
-    seconds = max(measure_delay_seconds(standby.complete_until, now) or 0, standby.delay_seconds or 0)
-    return (
-        f"the standby's delay is {format_duration(seconds)}, so records that were written after"
-        f" {standby.complete_until} may be lost"
-    )

@@ -14,7 +14,7 @@ from sluice.plan.browse.hold_views import HoldSummary
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import AclBinding, TopicDescription, TopicPartition
-from sluice.plan.user.acl_lockout import acl_covers
+from sluice.plan.user.acl_coverage import acl_covers
 
 
 @dataclass(frozen=True)

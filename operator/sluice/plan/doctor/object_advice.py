@@ -14,7 +14,7 @@ from sluice.api.node_requests import DrainState
 from sluice.api.objects import KINDS, Body, Key, is_paused, key_of, ready_condition
 from sluice.api.reading import read
 from sluice.api.reasons import Reason
-from sluice.api.replay import ENDED, ReplayPhase
+from sluice.api.replay_phase import ENDED, ReplayPhase
 from sluice.api.standby import PreviousPrimaryState
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.cluster.disk_forecast import warn_of_full_disk

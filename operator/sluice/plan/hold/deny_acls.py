@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 from typing import Final
 
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.acl_lockout import acl_covers
+from sluice.plan.user.acl_coverage import acl_covers
 
 EVERYBODY: Final = "User:*"
 ON_TOPIC: Final = ("AlterConfigs", "Delete")

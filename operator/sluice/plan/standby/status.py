@@ -25,7 +25,7 @@ from sluice.plan.standby.allowed_standbys import explain_unlisted_promotion
 from sluice.plan.standby.handover import Handover, LossReport
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.times import format_time
+from sluice.plan.times import format_duration, format_time
 
 TAKEN_BACK: Final = "it has taken the archive back"
 _NEW_OFFSETS: Final = "The records have new offsets, so don't use offsets that you have stored outside Kafka"
@@ -67,6 +67,18 @@ def update_standby(status: RestoreStatus, **fields: object) -> RestoreStatus:
 def measure_delay_seconds(complete_until: str | None, now: datetime) -> int | None:
     """The age of ``completeUntil``. That time is from the primary's clock, which may be a little ahead."""
     return max(0, int((now - datetime.fromisoformat(complete_until)).total_seconds())) if complete_until else None
+
+
+def describe_delay_before_failover(standby: StandbyStatus, now: datetime) -> str:
+    """The standby's delay at this moment, however old its status is, and what it means for a failover."""
+    if standby.complete_until is None:
+        return "the standby's delay is unknown, because it hasn't reported a time up to which it has all records"
+    # The operator's own measurement is a lower limit, in case this computer's clock is behind.
+    seconds = max(measure_delay_seconds(standby.complete_until, now) or 0, standby.delay_seconds or 0)
+    return (
+        f"the standby's delay is {format_duration(seconds)}, so records that were written after"
+        f" {standby.complete_until} may be lost"
+    )
 
 
 def report_standby_interruption(status: RestoreStatus, why: str, now: datetime) -> RestoreStatus:

@@ -12,21 +12,12 @@ from typing import Final
 
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.replay.ledger_key import run_of_user
+from sluice.plan.user.acl_coverage import WILDCARD, acl_covers
 from sluice.plan.user.login_names import login_stem
 
 SETTING: Final = "allow.everyone.if.no.acl.found"
-_WILDCARD: Final = "*"
 _USER: Final = "User:"
 _TRIAL_NAMES: Final = ("sluice-acl-check", "acl-check", "check-acl", "0-acl-check", "_acl-check", "zz-acl-check")
-
-
-def acl_covers(acl: AclBinding, other: AclBinding) -> bool:
-    """Whether ``acl`` applies to every resource that ``other`` applies to."""
-    if acl.resource != other.resource:
-        return False
-    if acl.pattern == "Prefixed":
-        return other.name != _WILDCARD and other.name.startswith(acl.name)
-    return acl.name == _WILDCARD or (acl.name, acl.pattern) == (other.name, other.pattern)
 
 
 class ExistingAcls:
@@ -48,8 +39,8 @@ class ExistingAcls:
 
     def _list_covering(self, acl: AclBinding) -> Iterator[set[str]]:
         """Principals with ACLs that cover this ACL, as `acl_covers` defines it."""
-        patterns = [("Literal", _WILDCARD), (acl.pattern, acl.name)]
-        if acl.name != _WILDCARD:
+        patterns = [("Literal", WILDCARD), (acl.pattern, acl.name)]
+        if acl.name != WILDCARD:
             patterns += [("Prefixed", acl.name[:size]) for size in self._prefix_lengths if size <= len(acl.name)]
         for pattern, name in patterns:
             yield self._principals.get((acl.resource, pattern, name), set())
@@ -73,7 +64,7 @@ def name_without_acls(resource: str, acls: Collection[AclBinding]) -> str | None
 def list_resources(acls: Iterable[AclBinding]) -> str:
     """The resources of ACLs in words: ``Group billing, Topic orders-*``."""
     return ", ".join(
-        sorted({f"{acl.resource} {acl.name}{_WILDCARD if acl.pattern == 'Prefixed' else ''}" for acl in acls})
+        sorted({f"{acl.resource} {acl.name}{WILDCARD if acl.pattern == 'Prefixed' else ''}" for acl in acls})
     )
 
 

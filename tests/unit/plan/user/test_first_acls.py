@@ -8,7 +8,8 @@ import pstats
 import pytest
 
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.acl_lockout import ExistingAcls, acl_covers, lockout_warning, name_without_acls
+from sluice.plan.user.acl_coverage import acl_covers
+from sluice.plan.user.acl_lockout import ExistingAcls, lockout_warning, name_without_acls
 
 
 def acl(name: str, pattern: str = "Literal", resource: str = "Topic") -> AclBinding:
