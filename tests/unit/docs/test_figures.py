@@ -23,6 +23,7 @@ def read_section(name: str) -> str:
     [
         "replay",
         "search",
+        "commands",
         "archive",
         "standby",
         "applications",
