@@ -79,7 +79,7 @@ def test_a_running_operator_is_upgraded_to_the_usual_values_of_charts_and_back(
             "serviceAccount": {"create": True, "name": "kafka-operator"},
         }
     )
-    [pod] = operator.kubectl.within(SYSTEM_NAMESPACE).list("pods", labels="team=kafka")
+    [pod] = operator.kubectl.within(SYSTEM_NAMESPACE).list("pods", labels={"team": "kafka"})
     assert (pod["spec"]["serviceAccountName"], pod["spec"]["securityContext"]["runAsUser"]) == ("kafka-operator", 4711)
     _check_that_topics_are_admitted_and_created(space, solo, "with-values")
 
