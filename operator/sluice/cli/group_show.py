@@ -300,7 +300,7 @@ def _format_tables(status: ConsumerGroupStatus, *, with_stuck: bool = True) -> I
     conditions = ((entry.type, entry.status, entry.message or entry.reason) for entry in status.conditions)
     yield format_table(("CONDITION", "STATUS", "MESSAGE"), conditions, wrap_last=True)
     if status.lag_report is not None:
-        headings = ("PARTITION", "COMMITTED", "END", "RECORDS", "AGE", "MEMBER", "STUCK" if with_stuck else "")
+        headings = ("PARTITION", "COMMITTED", "END", "LAG", "AGE", "MEMBER", "STUCK" if with_stuck else "")
         yield format_table(headings, _list_partition_rows(status, status.lag_report))
     yield format_table(("MEMBER", "HOST", "INSTANCE", "PARTITIONS"), _list_member_rows(status), wrap_last=True)
 
@@ -346,7 +346,7 @@ def _describe_lag(report: LagReport | None) -> str:
     """Describe a group's total lag, how much of it is unknown, and the age of the oldest unread record.
 
     The report lists only the partitions that are furthest behind, and ``count`` is the number of all partitions.
-    ``records`` is None where the lag is unknown.
+    ``records`` is None where the lag is unknown. It is shown as offsets, because it includes transaction markers.
     """
     if report is None:
         return "unknown"
@@ -354,9 +354,9 @@ def _describe_lag(report: LagReport | None) -> str:
     unknown_count = len(report.partitions) - len(known_lags)
     is_list_cut = len(report.partitions) < report.count
     partitions = format_count(report.count, "partition")
-    lag_of_rest = f"{format_count(sum(known_lags), 'record')} in the rest"
+    lag_of_rest = f"{format_count(sum(known_lags), 'offset')} in the rest"
     if report.records is not None:
-        text = f"{format_count(report.records, 'record')} in {partitions}"
+        text = f"{format_count(report.records, 'offset')} in {partitions}"
     elif is_list_cut:
         text = f"unknown in at least {max(unknown_count, 1):,} of {partitions}"
     elif not unknown_count:
@@ -413,7 +413,7 @@ def _list_counted_reasons(report: DeadLettersReport) -> list[str]:
 def _describe_dead_letters(report: DeadLettersReport, topic: str) -> str:
     text = f"{format_count(report.records, 'record', 'are')} waiting in {topic}"
     if report.records:
-        text += f" ({report.last_hour:,} arrived there in the last hour)"
+        text += f" ({report.last_hour:,} of them arrived in the last hour)"
     if report.seconds:
         at_least = "at least " if report.may_be_older else ""
         text += f"; the oldest is {at_least}{format_duration(report.seconds)} old by its own timestamp"

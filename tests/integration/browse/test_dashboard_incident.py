@@ -155,6 +155,7 @@ async def test_a_held_dead_letter_topic_shows_what_was_sent_given_up_and_still_w
         expect(timeline.locator(".mark.hollow")).to_contain_text(["Dismissal has given up nothing yet"])
         assert count_records_in_sight(page, "held-dead-letters") >= 5
         photograph(page, "held-dead-letters")
+        expect(card(page, "Replay")).to_contain_text("Dead letters that you copy here continue to wait")
 
         page.goto(f"{home}#/topics/{letters}/0:{GARBAGE[0]}")
         expect(card(page, "Record").locator(".pill")).to_have_text("Not waiting")
@@ -162,6 +163,7 @@ async def test_a_held_dead_letter_topic_shows_what_was_sent_given_up_and_still_w
         expect(timeline.locator(".mark.good")).to_contain_text(["Redrive wrote 12 records"])
         expect(page.get_by_role("columnheader", name="Value")).to_be_visible()
         expect(record_rows(page).locator(".pill")).to_have_count(0)
+        expect(card(page, "Replay")).not_to_contain_text("Dead letters")
         assert count_records_in_sight(page, "redriven") >= 5
 
         page.goto(f"{home}#/groups/{here.namespace}.billing")

@@ -272,11 +272,11 @@ async def test_a_share_group_follows_the_start_position_and_delivery_limit_in_it
         shown = await command(here, kubeconfig, key, "group", "show", name)
         assert "1 member, protocol share" in shown
         assert "worker-1" in shown
-        assert f"2 records are waiting in {dlq} (2 arrived there in the last hour)" in shown
+        assert f"2 records are waiting in {dlq} (2 of them arrived in the last hour)" in shown
         (tmp_path / "client.json").write_text(f'{{"bootstrap.servers": "{guarded.bootstrap}"}}')
         shown = await command(here, kubeconfig, key, "group", "show", name, "--config", str(tmp_path / "client.json"))
         assert "1 member, protocol share" in shown
-        assert "0 records in 1 partition" in shown
+        assert "0 offsets in 1 partition" in shown
         assert sorted(status["deadLetters"]["reasons"]) == [
             "Offset delivery count exceeded the threshold.",
             "Offset rejected by client.",

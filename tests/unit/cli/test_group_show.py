@@ -73,9 +73,9 @@ def test_an_answer_that_can_come_is_awaited(
 @pytest.mark.parametrize(
     ("records", "partitions", "text"),
     [
-        ([3, 4], 2, "7 records in 2 partitions"),
+        ([3, 4], 2, "7 offsets in 2 partitions"),
         ([None, None], 2, "unknown in 2 partitions"),
-        ([None, 4], 2, "unknown in 1 of 2 partitions, and 4 records in the rest"),
+        ([None, 4], 2, "unknown in 1 of 2 partitions, and 4 offsets in the rest"),
         ([None, 4], 900, "unknown in at least 1 of 900 partitions (the 2 furthest behind are listed)"),
     ],
 )

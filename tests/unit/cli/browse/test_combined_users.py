@@ -62,7 +62,7 @@ def list_lags(shop, **options):
 
 
 def test_each_view_takes_the_users_that_cover_it(shop):
-    assert "3 records in 1 partition" in run(shop, "group show nc-billing").stdout
+    assert "3 offsets in 1 partition" in run(shop, "group show nc-billing").stdout
     assert list_lags(shop) == {"nc-billing": 3, "ship-labels": 20}
     topics = read(shop, "topic list")
     assert [(row["offsets"], row["bytes"] > 0) for row in topics["topics"]] == [(30, True)] * 2
@@ -132,7 +132,7 @@ def test_a_person_who_may_not_ask_the_operator_gets_the_lag_from_a_user_that_cov
     add_group(shop, "other", "nc-orders")
     shop.kubernetes.allows = lambda user, request: user["username"] != "guest" or request["verb"] != "patch"
     shown = run(shop, "group show nc-billing", user="guest")
-    assert (shown.exit_code, "3 records in 1 partition" in shown.stdout) == (0, True)
+    assert (shown.exit_code, "3 offsets in 1 partition" in shown.stdout) == (0, True)
     refused = run(shop, "group show other", user="guest")
     assert (refused.exit_code, "you need permission to patch" in refused.stderr) == (1, True)
 
@@ -179,7 +179,7 @@ def test_a_list_connects_as_a_bounded_number_of_users_and_says_so(shop):
     assert len(principals - {OPERATOR_PRINCIPAL}) == MOST_USERS
     assert sum(row["lag"] is not None for row in groups["groups"]) == MOST_USERS
     assert f"at most {MOST_USERS} Users, and skipped 4 more" in groups["notes"][-1]
-    assert "15 records" in run(shop, f"group show app{MOST_USERS + 1}.reader").stdout
+    assert "15 offsets" in run(shop, f"group show app{MOST_USERS + 1}.reader").stdout
 
     for name in ("wide", "wider"):  # each sees most when it is created, and gets no place
         before = {group for group, lag in list_lags(shop).items() if lag is not None}

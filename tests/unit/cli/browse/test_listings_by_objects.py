@@ -118,7 +118,7 @@ def test_a_watched_group_is_read_from_kafka_or_else_from_its_object(shop):
 
     add_viewer(shop)
     shown = look(shop, "group", "show", "billing", "-w", ctrl_c=7)
-    assert "0 records in 2 partitions" in shown.stdout
+    assert "0 offsets in 2 partitions" in shown.stdout
     assert "0 records are waiting in letters" in shown.stdout
     data = json.loads(look(shop, "group", "show", "billing", "--user", "viewer", "-o", "json").stdout)
     assert (data["lagReport"]["records"], data["waitingLetters"], data["conditions"][0]["type"]) == (0, 0, "Ready")

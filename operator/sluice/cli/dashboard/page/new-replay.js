@@ -3,6 +3,7 @@
 import { h } from "./dom.js";
 import { planner, plannerOutcome, suggestName } from "./planner.js";
 import { live, remember } from "./state.js";
+import { liveDeadLetterGroups } from "./waiting.js";
 import { bytes, card, count, counted, facts, field, note, pill, select } from "./widgets.js";
 
 const ORDERINGS = [
@@ -15,6 +16,9 @@ const INVITATION =
 const ONLY_MATCHES = "A replay copies the records that a search matches. To plan a replay, show the matches first.";
 const GROWS =
   "Records that are written before the replay starts are copied too, if they match the range and the selection.";
+const STILL_WAITING =
+  "Dead letters that you copy here continue to wait, so the next Redrive sends them too. To send only some of them " +
+  "back, run kubectl sluice topic search with the same filters, which prints the command for their Redrive.";
 
 /** The form is always there: leaving a field of the search for one of these begins or ends a search. */
 export function replayCard(scope, topic, asked, search) {
@@ -31,7 +35,9 @@ export function replayCard(scope, topic, asked, search) {
   const topics = search ? (live("topics", scope, 60).data?.topics ?? []) : [];
   const fitting = topics.filter((one) => !one.internal && one.name.includes(form.target)).slice(0, 30);
   const hint = hasNoRecords && h("span.soft.small", asked.unevaluated ? ONLY_MATCHES : INVITATION);
+  const isDeadLetterTopic = liveDeadLetterGroups({ ...scope, topic }).length > 0;
   return card("Replay", [amount, hint], h(".padded.stack.tight",
+    isDeadLetterTopic && note("warn", STILL_WAITING),
     h("form.fields", { onsubmit: steps.onsubmit },
       field("Target topic", form, "target", { required: true, list: "targets", wide: true }),
       field("Name", form, "name", { required: true, wide: true }),
