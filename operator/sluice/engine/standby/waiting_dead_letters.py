@@ -15,6 +15,7 @@ from sluice.engine.restore.waiting_dead_letters import (
 )
 from sluice.engine.standby.attempts import SHORT_PATIENCE, FailedAttempt, attempt
 from sluice.engine.standby.step import StandbyPass
+from sluice.journal.ledger import TOPIC as LEDGER_TOPIC
 from sluice.journal.ledger import KnownReplay, Ledger, LedgerEntry, LedgerState
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.archive.commits import GroupOffsets, PartitionId, RestorePoint
@@ -69,9 +70,12 @@ def _describe_point(
 
 
 async def check_dead_letters(step: StandbyPass, applied: RestorePoint) -> None:
-    """Update the standby's warning about dead letters, if it is due or the first waiting offsets have changed."""
+    """Update the standby's warning about dead letters, if it is due or its inputs have changed."""
     groups = {group: offsets for group, offsets in applied.groups.items() if group.startswith(WAITING_GROUPS)}
-    if not step.is_due(_STEP, _EVERY, groups):
+    # A Redrive of later dead letters moves no first waiting offset, and only shows in the ledger.
+    copied_ledger = {place: at.offset for place, at in step.positions.items() if place.topic == LEDGER_TOPIC}
+    inputs = groups, copied_ledger
+    if not step.is_due(_STEP, _EVERY, inputs):
         return
     plan = step.record.plan
     # This comparison needs no translation, so all of its offsets are the primary's.
@@ -82,7 +86,7 @@ async def check_dead_letters(step: StandbyPass, applied: RestorePoint) -> None:
         step.known.warnings[_STEP] = [message]
     else:
         step.known.warnings[_STEP] = warn_before_promotion(topics)
-    step.note_done(_STEP, groups)
+    step.note_done(_STEP, inputs)
 
 
 async def _find_affected_topics(step: StandbyPass, plan: RestorePlan, waiting: WaitingAtPoint) -> list[str]:

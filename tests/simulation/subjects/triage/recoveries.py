@@ -19,8 +19,6 @@ _WAYS = ("switchover", _PREPARED, "failover", "restore", _EARLIER)
 _MOST_RECOVERIES = 2
 _POINT_SECONDS = 12
 """A restore point comes every ten seconds."""
-_WARNING_SECONDS = 310
-"""A standby checks the dead letters every five minutes."""
 
 
 def _may_recover(recoveries, way, **_):
@@ -97,7 +95,6 @@ class BacklogRecoveries(Subject):
         self._add_standby()
         sites.expect("a standby catches up", lambda: sites.standby.status.get("state") == "Following")
         self.simulation.wait(2 * _POINT_SECONDS)
-        self.simulation.skip(_WARNING_SECONDS, looks=1)
         return sites.standby.region.command("standby", "show", CLUSTER.name, "-n", CLUSTER.namespace).output
 
     def _add_standby(self):

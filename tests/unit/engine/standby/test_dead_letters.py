@@ -1,8 +1,11 @@
 """Dead letters that were sent or given up on the primary, before and after a promotion."""
 
+from copy import deepcopy
+
 import pytest
 
 from sluice.engine.runtime.errors import ClusterStandbyError
+from sluice.journal import ledger
 from tests.unit.engine.restore.dead_letters import (
     GROUP,
     GROUP_SPEC,
@@ -63,6 +66,22 @@ async def test_the_standby_warns_before_and_after_a_promotion_of_those_beyond_th
     (after,) = list_waiting_again(await take_over(world, "Switchover"))
     assert "in topic dead that were sent or given up may wait again" in after
     assert await redrive_waiting(world) == ([1, 2, 3, 4, 5], {"WaitingAgain", "CopiedBefore"})
+
+
+@story
+async def test_the_standby_warns_as_soon_as_it_has_copied_a_redrive_that_moves_no_first_waiting_offset(world):
+    await add_dead_letters(world)
+    await dismiss_before(world, 2)
+    logs = world.kafka.topics[ledger.TOPIC].partitions
+    earlier = deepcopy(logs[0])
+    await run_job(world, build_redrive({"from": {"offset": 6}, "to": {"offset": 8}}))
+    # Only the standby has an operator here, so the Redrive's entries are held back until the standby follows.
+    entries = [(one.key, one.value) for one in logs[0].records() if one.offset >= earlier.end]
+    logs[0] = earlier
+    primary = await start_standby(world)
+    assert not list_waiting_again(await follow(world))
+    primary.produce(ledger.TOPIC, 0, *entries)
+    assert list_waiting_again(await follow(world))
 
 
 @story
