@@ -40,6 +40,7 @@ class Build(build_py):
             "-m",
             "ziglang",
             "cc",
+            "-std=c23",
             "-O3",
             "-shared",
             "-fPIC",

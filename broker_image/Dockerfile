@@ -1,7 +1,7 @@
 # A Kafka node run by Sluice. The jars are resolved and the supervisor is built beforehand (hack/images, or see README.md):
 # the build needs no network.
 #   docker build --build-arg KAFKA_VERSION=4.4.0 -f broker_image/Dockerfile <folder with jars/, entrypoint.sh, archive-classes.sh, kafka-tool.sh, supervisor, log4j2.properties, java.security>
-ARG BASE=docker.io/library/eclipse-temurin:17-jre-noble
+ARG BASE=docker.io/library/eclipse-temurin:25-jre-noble
 FROM ${BASE}
 ARG KAFKA_VERSION
 LABEL org.opencontainers.image.title="Sluice broker" \

@@ -11,7 +11,7 @@
     <!-- Always given on the command line; this is the one an editor resolves. -->
     <kafka.version>4.4.0</kafka.version>
     <!-- Kafka brings log4j 2 but no binding for the SLF4J 1.7 that it logs to: one version for all three. -->
-    <log4j.version>2.25.5</log4j.version>
+    <log4j.version>2.26.1</log4j.version>
   </properties>
 
   <dependencies>
@@ -59,7 +59,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
       </plugin>
     </plugins>
   </build>

@@ -54,7 +54,7 @@ def _wait_allowed(cluster: KafkaCluster) -> None:
     def allowed() -> bool:
         try:
             kafka.produce(cluster.client(), "orders", numbered(20))
-        except (kafka.ProduceError, KafkaException):
+        except kafka.ProduceError, KafkaException:
             return False
         return True
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import resource
+import shlex
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -12,7 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from hack.cache import cache_folder, locked
+from hack.cache import cache_folder, locked, work_folder
+from hack.conda_python import PREFIX, PYTHON_VERSION, install_python
 
 
 @dataclass(frozen=True)
@@ -22,6 +24,7 @@ class Base:
     name: str
     packages: tuple[str, ...]
     """Debian packages of the base that is made where there is no Docker; the Dockerfile names the other one."""
+    has_python: bool = False
 
     @property
     def edition(self) -> str:
@@ -30,17 +33,15 @@ class Base:
         return f"{self.name}-{DEBIAN}-{hashlib.sha256(recipe.encode()).hexdigest()[:8]}"
 
 
-JAVA = Base("java-17", ("openjdk-17-jre-headless", "ca-certificates"))
-PYTHON = Base("python-3.11", ("python3", "libstdc++6", "ca-certificates"))
+JAVA = Base("java-25", ("openjdk-25-jre-headless", "ca-certificates"))
+PYTHON = Base(f"python-{PYTHON_VERSION}", ("libstdc++6", "ca-certificates"), has_python=True)
 """Wheels count on the C++ library."""
-DEBIAN = "bookworm"
+DEBIAN = "trixie"
 GLIBC_MINOR = 36
-"""Of the C library of that Debian, 2.36."""
+"""The image's wheels run with version 2.36 of the C library, so that the base may also be an older Debian."""
 _BOOTSTRAP = (
     "mmdebstrap",
     "--variant=essential",
-    # Without it Debian installs all of Perl, 50 MB, to move /bin and /lib into /usr.
-    "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr",
     # Without it dpkg waits for the disk after each file. A build that is cut off begins again anyway.
     "--dpkgopt=force-unsafe-io",
     # Afterwards: with dpkg's path-exclude, mmdebstrap starts a Python for each package and takes half as long again.
@@ -124,6 +125,18 @@ def modest_limits() -> list[str]:
     return options
 
 
+def _list_python_hooks(folder: Path) -> list[str]:
+    """Options with which mmdebstrap adds the Python in a folder, and makes it trust Debian's certificates."""
+    hooks = (
+        f'mkdir "$1{PREFIX}"',
+        f"sync-in {shlex.quote(str(folder))} {PREFIX}",
+        f'chmod -R a+rX "$1{PREFIX}"',
+        f'ln -s {PREFIX}/bin/python3 "$1/usr/local/bin/python3"',
+        f'ln -sf /etc/ssl/certs/ca-certificates.crt "$1{PREFIX}/ssl/cert.pem"',
+    )
+    return [f"--customize-hook={hook}" for hook in hooks]
+
+
 class Buildah:
     """buildah without a daemon, registry or namespaces (``--isolation chroot``).
 
@@ -180,7 +193,12 @@ class Buildah:
         print(f"making a Debian {DEBIAN} with {', '.join(base.packages)} (half a minute) …", flush=True)
         half = archive.with_suffix(".half.tar")
         half.unlink(missing_ok=True)
-        run([*_BOOTSTRAP, f"--include={','.join(base.packages)}", DEBIAN, str(half)], f"making the base {base.name}")
+        command = [*_BOOTSTRAP, f"--include={','.join(base.packages)}"]
+        with work_folder(f"base-{base.name}") as work:
+            if base.has_python:
+                install_python(work / "python")
+                command += _list_python_hooks(work / "python")
+            run([*command, DEBIAN, str(half)], f"making the base {base.name}")
         half.rename(archive)
         return archive
 

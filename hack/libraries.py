@@ -11,6 +11,7 @@ from typing import Final
 
 from hack.builders import GLIBC_MINOR, run
 from hack.cache import ROOT, cached_folder
+from hack.conda_python import PYTHON_VERSION
 
 LOCK: Final = ROOT / "requirements.lock"
 LEFT_OUT: Final = ("kubernetes.client.api", "kubernetes.aio.client.api")
@@ -25,7 +26,7 @@ def libraries() -> Path:
         print("fetching the operator's dependencies …", flush=True)
         command = [str(ROOT / "hack" / "uv-install.sh"), sys.executable, "--target", str(folder), "-r", str(LOCK)]
         # The lock file is whole, so nothing is resolved.
-        command += ["--require-hashes", "--no-deps", "--only-binary=:all:", "--python-version=3.11"]
+        command += ["--require-hashes", "--no-deps", "--only-binary=:all:", f"--python-version={PYTHON_VERSION}"]
         # uv links .venv to its cache, so a file that was edited in .venv would come from there unchecked.
         command += ["--no-cache"]
         run([*command, f"--python-platform={processor}-manylinux_2_{GLIBC_MINOR}"], f"unpacking {LOCK.name}")
@@ -33,5 +34,5 @@ def libraries() -> Path:
         for unused in ("bin", *(name.replace(".", "/") for name in LEFT_OUT)):
             shutil.rmtree(folder / unused)
 
-    made_of = LOCK.read_bytes() + Path(__file__).read_bytes()
+    made_of = PYTHON_VERSION.encode() + LOCK.read_bytes() + Path(__file__).read_bytes()
     return cached_folder("operator-libraries", hashlib.sha256(made_of).hexdigest(), fill)

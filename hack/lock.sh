@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 # Links of a local package folder would get into the files.
 unset PIP_FIND_LINKS UV_FIND_LINKS || true
 compile() {
-    "${VENV:-.venv}/bin/uv" pip compile -q --python-version 3.11 --generate-hashes --no-emit-index-url \
+    "${VENV:-.venv}/bin/uv" pip compile -q --python-version "$(cat .python-version)" --generate-hashes --no-emit-index-url \
         --no-emit-find-links --custom-compile-command "make lock" "$upgrade" "$@"
 }
 echo uv | compile --universal - -o hack/uv.lock

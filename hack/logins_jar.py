@@ -26,11 +26,11 @@ def add_to(folder: Path) -> None:
     with tempfile.TemporaryDirectory() as classes:
         # Debian's and Ubuntu's runtimes have the compiler as a module, though without the program javac.
         command = ["java", "-XX:TieredStopAtLevel=1", "-m", "jdk.compiler/com.sun.tools.javac.Main", "-proc:none"]
-        command += ["-source", "17", "-target", "17", "-cp", jars, "-d", classes, *map(str, SOURCES)]
+        command += ["-source", "25", "-target", "25", "-cp", jars, "-d", classes, *map(str, SOURCES)]
         done = subprocess.run(command, capture_output=True, text=True)
         if done.returncode != 0:
             raise RuntimeError(
-                "compiling broker_image/logins failed. If Java has no module jdk.compiler, install a JDK of Java 17 or"
+                "compiling broker_image/logins failed. If Java has no module jdk.compiler, install a JDK of Java 25 or"
                 f" later:\n{done.stdout[-4000:]}{done.stderr[-4000:]}"
             )
         with zipfile.ZipFile(folder / NAME, "w") as jar:

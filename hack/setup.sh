@@ -10,8 +10,7 @@ cd "$(dirname "$0")/.."
 venv=${VENV:-.venv}
 records=operator/sluice/kafka/records library=operator/sluice/kafka/records/libcodec.so
 PATH=$PATH:/usr/sbin:/sbin
-system_python=/usr/bin/python3
-system_java=/usr/bin/java
+python_version=$(cat .python-version)
 machine="$(uname -s) $(uname -m)"
 user=$(id -u)
 
@@ -104,26 +103,23 @@ check_without_docker() {
     fi
 }
 
-# Kafka needs Java 17, and the classes for logins need its compiler. macOS has a java that only says there is none.
-java_fits() {
-    version=$(java --list-modules 2>/dev/null | sed -n 's/^jdk\.compiler@\([0-9]*\).*/\1/p')
-    [ "${version:-0}" -ge 17 ]
+# lacks_tool <words> <Homebrew's package> <remedy elsewhere>: for tools of which distributions have older versions.
+lacks_tool() {
+    if [ $manager = brew ]; then lacks "$1" "" "" "$2"; else problem "$1 is missing. $3"; fi
 }
 
+# The classes for logins need Java's compiler. macOS has a java that only says there is none.
 check_java() {
-    if ! java_fits; then
-        found=$(command -v java || true)
-        if [ -n "$found" ] && [ "$found" != $system_java ] && [ "$found" != /bin/java ]; then
-            problem "$found isn't Java 17 or newer with its compiler. Put a JDK of such a version first on PATH"
-        else
-            # Releases that don't have Java 17 any more have a newer one as their default.
-            java=openjdk-17-jre-headless
-            [ -n "$(apt-cache show $java 2>/dev/null)" ] || java=default-jre-headless
-            # Homebrew's openjdk stays unknown to macOS's java; temurin doesn't.
-            lacks "Java 17 or newer with its compiler" $java java-devel temurin
-        fi
-    fi
-    has mvn || lacks Maven maven maven maven
+    found=$(java --list-modules 2>/dev/null | sed -n 's/^jdk\.compiler@\([0-9]*\).*/\1/p')
+    # Homebrew's openjdk stays unknown to macOS's java; temurin doesn't.
+    [ "${found:-0}" -ge 25 ] ||
+        lacks_tool "Java 25 or newer with its compiler" temurin "Get a JDK from https://adoptium.net, and put it first on PATH"
+}
+
+check_maven() {
+    found=$(mvn --batch-mode --version 2>/dev/null | sed -n 's/^Apache Maven \([0-9.]*\).*/\1/p')
+    [ "$(as_number "$found")" -ge "$(as_number 3.10)" ] ||
+        lacks_tool "Maven 3.10 or newer" maven "Get it from https://maven.apache.org, and put it first on PATH"
 }
 
 # as_number <version>: 1.26.8 is 1026008.
@@ -134,18 +130,25 @@ check_go() {
     [ "$machine" != "Linux x86_64" ] || return 0
     needed=$(sed -n 's/^go //p' e2e/cluster/embedded/*/go.mod | sort -t . -k 1,1n -k 2,2n -k 3,3n | tail -n 1)
     found=$(go env GOVERSION 2>/dev/null | sed -n 's/^go\([0-9.]*\).*/\1/p')
-    [ "$(as_number "$found")" -lt "$(as_number "$needed")" ] || return 0
-    if [ $manager = brew ]; then
-        lacks "Go $needed or newer" "" "" go
-    else
-        problem "Go $needed or newer is missing${found:+ (this is $found)}. Get it from https://go.dev/dl/, and put it first on PATH"
+    [ "$(as_number "$found")" -ge "$(as_number "$needed")" ] ||
+        lacks_tool "Go $needed or newer" go "Get it from https://go.dev/dl/, and put it first on PATH"
+}
+
+check_node() {
+    found=$(node --version 2>/dev/null | sed 's/^v//')
+    if [ "$(as_number "$found")" -lt "$(as_number 26)" ] || ! has npm; then
+        lacks_tool "Node.js 26 or newer with npm" node "Get it from https://nodejs.org, and put it first on PATH"
     fi
 }
 
-# The distribution's comes first: it is optimised by profile. One built by pyenv takes a third longer for the tests.
+# python_fits <program>. A newer Python won't do, because some of the locked packages have no build for it.
+python_fits() {
+    [ "$("$1" -c 'import sys, venv, ensurepip; print(*sys.version_info[:2], sep=".")' 2>/dev/null)" = "$python_version" ]
+}
+
 find_python() {
-    for program in $system_python python3.11 python3.12 python3.13 python3.14 python3; do
-        if has "$program" && $program -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; then
+    for program in "python$python_version" python3; do
+        if python_fits "$program"; then
             command -v "$program"
             return
         fi
@@ -153,7 +156,7 @@ find_python() {
 }
 
 hash_inputs() {
-    cat hack/uv.lock requirements-dev.lock pyproject.toml setup.py $records/*.c |
+    cat .python-version hack/uv.lock requirements-dev.lock pyproject.toml setup.py $records/*.c |
         if has sha256sum; then sha256sum; else shasum -a 256; fi | cut -d ' ' -f 1
 }
 
@@ -163,14 +166,9 @@ venv_is_current() {
 
 check_python() {
     if venv_is_current; then return 0; fi
-    found=$(find_python)
-    if [ $manager != brew ] && has $system_python && ! $system_python -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
-        [ -n "$found" ] || problem "this release's Python is older than 3.11. Put Python 3.11 or newer on PATH"
-    elif [ -z "$found" ]; then
-        lacks "Python 3.11 or newer with its venv module" "python3 python3-venv" python3 python
-    elif [ "$found" != $system_python ] && [ ! -e "$venv" ] && [ $manager = apt ] && [ "$user" = 0 ]; then
-        lacks "the distribution's Python" python3-venv "" ""
-    fi
+    [ -n "$(find_python)" ] ||
+        lacks_tool "Python $python_version with its venv module" "python@$python_version" \
+            "Install it, for example with uv python install $python_version, and put it on PATH"
     if [ "$machine" = "Darwin x86_64" ] && ! has cargo; then
         lacks "Rust (the package cryptography has no wheel for Intel Macs)" "" "" "rust openssl@3"
     fi
@@ -220,6 +218,7 @@ check_programs() {
     [ $# = 0 ] || check_demo
     case $docker in yes | no) check_without_docker ;; esac
     check_java
+    check_maven
     check_go
 }
 
@@ -255,14 +254,6 @@ install_missing() {
     $sudo apt-get update -q
     # shellcheck disable=SC2086
     $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing </dev/null
-    case "$missing" in
-        *jre-headless*) java_fits || fail "java still isn't Java 17 or newer. Choose one: sudo update-alternatives --config java" ;;
-    esac
-}
-
-fail() {
-    echo "setup: $*" >&2
-    exit 1
 }
 
 install_by_uv() { hack/uv-install.sh "$venv/bin/python" "$@"; }
@@ -270,11 +261,11 @@ install_by_uv() { hack/uv-install.sh "$venv/bin/python" "$@"; }
 make_venv() {
     if venv_is_current; then return 0; fi
     stamp=$(hash_inputs)
-    program=$(find_python)
-    [ -n "$program" ] || fail "this release's Python is older than 3.11. Put Python 3.11 or newer on PATH"
     echo "setup: making the Python environment $venv from requirements-dev.lock"
     # One whose making was killed has a Python without pip.
-    "$venv/bin/python" -m pip --version >/dev/null 2>&1 || "$program" -m venv --clear "$venv"
+    if ! python_fits "$venv/bin/python" || ! "$venv/bin/python" -m pip --version >/dev/null 2>&1; then
+        "$(find_python)" -m venv --clear "$venv"
+    fi
     # uv needs a tenth of pip's time for the rest.
     "$venv/bin/python" -m pip install -q --disable-pip-version-check --require-hashes -r hack/uv.lock
     install_by_uv --require-hashes -r requirements-dev.lock
@@ -287,7 +278,7 @@ case "${1:-all}" in
     python) check_python; install_missing; make_venv ;;
     packages) check_programs; install_missing ;;
     peers) has kcat || lacks kcat kcat kcat kcat; install_missing ;;
-    node) has node || lacks Node.js nodejs nodejs node; has npm || lacks npm npm npm node; install_missing ;;
+    node) check_node; install_missing ;;
     browser)
         has chromium || has chromium-browser || has google-chrome ||
             lacks "Chromium (SLUICE_CHROMIUM names one that isn't on PATH)" chromium chromium chromium

@@ -7,7 +7,7 @@ import hashlib
 import os
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from sluice.archive.chain import FAN_OUT, commit_name, digest_of, summary_name
 from sluice.archive.documents import encode_commit
@@ -29,8 +29,6 @@ from sluice.plan.archive.commits import (
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from tests.simulation.bucket import make_root_key
 from tests.support.archives import ArchivedRecord, make_batch
-
-T = TypeVar("T")
 
 DAYS: Final = 30
 KEEP_DAYS: Final = 29
@@ -170,7 +168,7 @@ class FilledMonth:
             level += 1
 
 
-async def _work_off(items: Iterable[T], work: Callable[[T, int], Awaitable[None]]) -> None:
+async def _work_off[T](items: Iterable[T], work: Callable[[T, int], Awaitable[None]]) -> None:
     """Do the work for each item, a few at once. It also gets the number of the task that does it."""
     left = iter(items)
 

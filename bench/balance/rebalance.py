@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from bench.balance.brokers import BrokerReadings, traffic_between
 from bench.balance.clients import Witness, count_lost, count_repeated, create_topics
@@ -18,7 +18,6 @@ from bench.objects.stage import CLUSTER
 from e2e.support.kubectl import Body, Kubectl
 from e2e.support.waiting import PATIENCE, wait_until
 
-_T = TypeVar("_T")
 _PARTITION_BYTES: Final = 6_000_000
 _HEAD_START_SECONDS: Final = 60
 """About the time from the clients' start to the rebalance. Histories leave room for what is written until then."""
@@ -69,7 +68,7 @@ class _Run:
             before, after, preview, plain_preview, second_preview, round(moved), seconds, self._count_records()
         )
 
-    def _observe(self, meanwhile: Callable[[], _T]) -> tuple[ClusterLoad, _T]:
+    def _observe[T](self, meanwhile: Callable[[], T]) -> tuple[ClusterLoad, T]:
         """The cluster's load during a window, or for as long as ``meanwhile`` takes if that is longer."""
         first, acknowledged = self.brokers.read_counters(), self.witness.read_acknowledged_bytes()
         began = time.monotonic()

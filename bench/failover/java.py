@@ -15,7 +15,7 @@ from hack.cache import cached_folder
 from sluice.kafka.settings import ConnectionSettings
 from tests.support.kafka import image_folder
 
-_PLUGIN: Final = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy"
+_PLUGIN: Final = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy"
 RETRIES: Final = "retries=2147483647\n"
 """The Java client's default. Without this setting, VerifiableProducer gives up at the first error."""
 _KEYS: Final = 64

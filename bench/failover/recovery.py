@@ -72,7 +72,7 @@ async def _until_written(bootstrap: str) -> None:
             try:
                 connection = await connect_to_broker(bootstrap)
                 await produce(connection, _TOPIC, [batches])
-            except (KafkaError, OSError):
+            except KafkaError, OSError:
                 await asyncio.sleep(0.05)
             else:
                 connection.close()

@@ -1,5 +1,5 @@
 # The clients of the benchmark: librdkafka, from a wheel that is fetched beforehand.
-ARG BASE=docker.io/library/python:3.11-slim-bookworm
+ARG BASE=docker.io/library/python:3.14-slim-trixie
 FROM ${BASE}
 COPY wheels/ /tmp/wheels/
 RUN python3 -m zipfile -e /tmp/wheels/*.whl /opt/client

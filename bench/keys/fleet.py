@@ -37,12 +37,15 @@ def client_image() -> str:
     wanted = f"confluent-kafka=={version('confluent-kafka')}"
 
     def fetch(folder: Path) -> None:
-        command = [sys.executable, "-m", "pip", "download", "--no-deps", "--only-binary=:all:", "--python-version=3.11"]
+        command = [sys.executable, "-m", "pip", "download", "--no-deps", "--only-binary=:all:"]
         processor = platform.machine().replace("arm64", "aarch64")
         run([*command, f"--platform=manylinux_2_28_{processor}", "-d", str(folder), wanted])
 
     here = Path(__file__).parent
-    files = {"wheels": cached_folder("wheels-bench-client", wanted, fetch), "client.py": here / "client.py"}
+    files = {
+        "wheels": cached_folder("wheels-bench-client", f"{wanted} {builders.PYTHON.name}", fetch),
+        "client.py": here / "client.py",
+    }
     image = images.Image(f"{images.REPOSITORY}/bench-client:1", builders.PYTHON, here / "Dockerfile", files, {})
     images.build_on(image.base, builders.find_builder(), [lambda: image])
     run(load_command(image.archive))

@@ -132,7 +132,7 @@ async def _watch_operator(pid: int, scene: Scene, acts: Sequence[Act], seconds: 
             await asyncio.sleep(_SAMPLE_SECONDS)
             try:
                 samples.append(last := read_usage(pid, time.monotonic() - start))
-            except (FileNotFoundError, ProcessLookupError):
+            except FileNotFoundError, ProcessLookupError:
                 break
             if last.seconds // 60 > reports:
                 reports += 1

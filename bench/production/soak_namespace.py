@@ -7,7 +7,7 @@ import base64
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from e2e.support import objects
 from e2e.support.kubectl import Body, condition, is_ready, summary
@@ -17,10 +17,9 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 
 POLL_SECONDS: Final = 2.0
-T = TypeVar("T")
 
 
-async def retry(request: Callable[[], Awaitable[T]]) -> T:
+async def retry[T](request: Callable[[], Awaitable[T]]) -> T:
     """Repeat a request for up to `PATIENCE`, as a pipeline does: on a busy machine, a webhook may time out."""
     deadline = time.monotonic() + PATIENCE
     while True:

@@ -13,7 +13,7 @@ import sys
 import tempfile
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from rich.console import Console
 
@@ -32,10 +32,9 @@ from tests.support.kafka import JAVA_OPTIONS
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "retention.json"
 DOORS: Final = (*kafka_doors.DOORS, *kubernetes_doors.DOORS, *operator_doors.DOORS)
-T = TypeVar("T")
 
 
-async def _all(*acts: Awaitable[T]) -> list[T]:
+async def _all[T](*acts: Awaitable[T]) -> list[T]:
     """Run all tasks to their end even if some fail, so that one run shows every failing method."""
     answers = await asyncio.gather(*acts, return_exceptions=True)
     if errors := [answer for answer in answers if isinstance(answer, Exception)]:

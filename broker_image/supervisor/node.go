@@ -33,7 +33,7 @@ func readNode(file string) (*node, error) {
 	found := &node{id: int32(id)}
 	listener, _, _ := strings.Cut(properties["controller.listener.names"], ",")
 	own := entries(properties["advertised.listeners"], "://")[listener]
-	for _, controller := range strings.Split(properties["controller.quorum.bootstrap.servers"], ",") {
+	for controller := range strings.SplitSeq(properties["controller.quorum.bootstrap.servers"], ",") {
 		// The one of this process has died with it.
 		if controller = strings.TrimSpace(controller); controller == own {
 			found.controller = true
@@ -82,7 +82,7 @@ func (n *node) forHost(address string) *tls.Config {
 // entries reads a list such as NAME:SSL,OTHER:SSL.
 func entries(list, separator string) map[string]string {
 	found := map[string]string{}
-	for _, entry := range strings.Split(list, ",") {
+	for entry := range strings.SplitSeq(list, ",") {
 		if name, value, ok := strings.Cut(strings.TrimSpace(entry), separator); ok {
 			found[name] = value
 		}

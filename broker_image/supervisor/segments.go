@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strings"
 )
@@ -79,8 +80,8 @@ func findLastBatch(folder string) (*lastBatch, error) {
 		return nil, err
 	}
 	// Names are offsets with leading zeros. The newest segment is empty if it was only just begun.
-	for i := len(files) - 1; i >= 0; i-- {
-		info, err := files[i].Info()
+	for _, file := range slices.Backward(files) {
+		info, err := file.Info()
 		if err != nil {
 			return nil, err
 		}

@@ -1,6 +1,6 @@
 """A Kafka consumer that bills each order once, however often Kafka delivers the order.
 
-docs/guides/replay-safe-consumers.md explains the program. It needs Python 3.11 and the package confluent-kafka.
+docs/guides/replay-safe-consumers.md explains the program. It needs Python 3.14 and the package confluent-kafka.
 """
 
 from __future__ import annotations

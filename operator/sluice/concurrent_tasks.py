@@ -3,27 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Coroutine, Iterable, Sequence
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from collections.abc import AsyncIterator, Coroutine, Iterable
+from typing import Any
 
 
-async def run_concurrently(*work: Coroutine[Any, Any, T]) -> list[T]:
-    """Results of all coroutines; the first failure cancels the others, and is raised as itself, not in a group.
-
-    A failing TaskGroup cancels its parent task, and Python 3.11 leaves that task marked as cancelled, which breaks its
-    next `asyncio.timeout`. So the group runs in a task of its own.
-    """
-    try:
-        return await asyncio.create_task(_run_in_group(work))
-    except asyncio.CancelledError:
-        for coroutine in work:  # none has begun if that task was cancelled before its first step
-            coroutine.close()
-        raise
-
-
-async def _run_in_group(work: Sequence[Coroutine[Any, Any, T]]) -> list[T]:
+async def run_concurrently[T](*work: Coroutine[Any, Any, T]) -> list[T]:
+    """Results of all coroutines; the first failure cancels the others, and is raised as itself, not in a group."""
     try:
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(coroutine) for coroutine in work]
@@ -35,7 +20,7 @@ async def _run_in_group(work: Sequence[Coroutine[Any, Any, T]]) -> list[T]:
         raise error from None
 
 
-async def iterate_cooperatively(items: Iterable[T], at_once: int = 200) -> AsyncIterator[T]:
+async def iterate_cooperatively[T](items: Iterable[T], at_once: int = 200) -> AsyncIterator[T]:
     """Yield the items, and let other asyncio tasks run after every ``at_once`` of them."""
     for number, item in enumerate(items, 1):
         yield item

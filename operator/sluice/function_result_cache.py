@@ -10,24 +10,23 @@ import time
 from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from functools import wraps
-from typing import Final, ParamSpec, TypeVar
+from typing import Final
 
 UNUSED_SECONDS: Final = 600.0
 """Objects are reconciled more often than this, so the results that they need stay."""
 
-_Arguments = ParamSpec("_Arguments")
-_Result = TypeVar("_Result")
 
-
-def cache_recent(most: int) -> Callable[[Callable[_Arguments, _Result]], Callable[_Arguments, _Result]]:
+def cache_recent[**Arguments, Result](
+    most: int,
+) -> Callable[[Callable[Arguments, Result]], Callable[Arguments, Result]]:
     """Like ``lru_cache(most)``, but each call also drops the results that weren't used for `UNUSED_SECONDS`."""
 
-    def decorate(function: Callable[_Arguments, _Result]) -> Callable[_Arguments, _Result]:
-        entries: OrderedDict[Hashable, tuple[float, _Result]] = OrderedDict()
+    def decorate(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
+        entries: OrderedDict[Hashable, tuple[float, Result]] = OrderedDict()
         lock = threading.Lock()
 
         @wraps(function)
-        def call(*args: _Arguments.args, **kwargs: _Arguments.kwargs) -> _Result:
+        def call(*args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
             key = args, tuple(kwargs.items())
             known = entries.get(key)
             result = function(*args, **kwargs) if known is None else known[1]

@@ -23,6 +23,7 @@ import aiohttp
 from yarl import URL
 
 from sluice.proxies import describe_proxy_error, proxy_for
+from sluice.tls_trust import get_system_context
 
 KIB: Final = 1024
 MIB: Final = 1024 * KIB
@@ -80,7 +81,8 @@ class HttpResponse(NamedTuple):
 
 def open_session(seconds: float) -> aiohttp.ClientSession:
     """A session in which each request may take ``seconds``, including its body. It reuses connections until closed."""
-    return aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=seconds))
+    connector = aiohttp.TCPConnector(ssl=get_system_context())
+    return aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(total=seconds))
 
 
 async def send_request(

@@ -23,7 +23,7 @@ def proxy_for(url: str, environment: Mapping[str, str]) -> str | None:
         parts = urlsplit(url)
         host = parts.hostname or ""
         port = parts.port or _PORTS[parts.scheme]
-    except (ValueError, KeyError):  # the request itself reports such a URL
+    except ValueError, KeyError:  # the request itself reports such a URL
         return None
     if not (proxy := _read_variable(environment, f"{parts.scheme}_proxy")):
         return None

@@ -31,7 +31,7 @@ def _pem(key: ec.EllipticCurvePrivateKey) -> str:
 
 
 class CertificateAuthority:
-    """A CA that lives as long as the test."""
+    """A CA that lives as long as the test. Like many private CAs, it sets neither key usages nor key identifiers."""
 
     def __init__(self, name: str) -> None:
         self._key = ec.generate_private_key(ec.SECP256R1())
@@ -71,7 +71,7 @@ def issuer_among(certificate_pem: str, trusted_pem: str) -> str | None:
         try:
             certificate = x509.load_pem_x509_certificate(certificate_pem.encode())
             certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(authority.encode()))
-        except (ValueError, TypeError, InvalidSignature):
+        except ValueError, TypeError, InvalidSignature:
             continue
         return authority
     return None

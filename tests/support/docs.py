@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
-import click
 import typer.main
 
 from sluice.cli.main import app
@@ -71,14 +70,14 @@ def understood(command: str) -> None:
     """Parse a ``kubectl sluice …`` as the program would, without running it.
 
     Raises:
-        click.UsageError: there is no such command, argument or option, or one is missing.
+        Exception: the parser's own, if there is no such command, argument or option, or one is missing.
     """
-    parser: click.Command = typer.main.get_command(app)
+    parser = typer.main.get_command(app)
     words = shlex.split(command)[2:]
-    context = click.Context(parser, info_name="sluice")
+    context = parser.context_class(parser, info_name="sluice")
     while hasattr(parser, "resolve_command"):
         if not words:  # a group of commands, which prints its help
             return
         _, parser, words = parser.resolve_command(context, words)
-        context = click.Context(parser, parent=context)
+        context = parser.context_class(parser, parent=context)
     parser.parse_args(context, words)

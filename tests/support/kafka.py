@@ -22,6 +22,7 @@ from confluent_kafka.admin import AdminClient, ClusterMetadata
 from kafka import KafkaAdminClient
 from kafka.errors import KafkaError
 
+from e2e.cluster.embedded.binaries import java_for_kafka_3
 from e2e.support.waiting import PATIENCE, wait_until
 from hack import logins_jar
 from hack.cache import ROOT, cached_state
@@ -87,7 +88,7 @@ def java(version: str, jvm: Sequence[str] = JAVA_OPTIONS) -> list[str]:
     if version in WITH_ZOOKEEPER:
         pom = Path(__file__).parent / "old-kafka.pom.xml"
         jars = resolved(pom, f"kafka_2.13-{version}.jar", version, f"old-kafka-jars-{version}")
-        return [_program(), *jvm, "-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", f"{jars}/*"]
+        return [str(java_for_kafka_3()), *jvm, "-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", f"{jars}/*"]
     home = image_folder(version)
     options = [*jvm, f"-XX:SharedArchiveFile={home / 'classes.jsa'}", f"-Dlog4j2.configurationFile={LOG4J}"]
     return [_program(), *options, "-cp", f"{(home / 'libs').resolve()}/*"]
@@ -95,7 +96,7 @@ def java(version: str, jvm: Sequence[str] = JAVA_OPTIONS) -> list[str]:
 
 def _program() -> str:
     if (program := shutil.which("java")) is None:
-        raise RuntimeError("Kafka needs Java 17, and there is no java: run `make setup`")
+        raise RuntimeError("Kafka needs Java 25, and there is no java: run `make setup`")
     return program
 
 

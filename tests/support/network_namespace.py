@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ctypes
 import fcntl
 import os
 import socket
@@ -17,7 +16,6 @@ from typing import Final
 from tests.support.processes import Process, server_listens
 from tests.support.relay import Relay
 
-_CLONE_NEWNET: Final = 0x40000000
 _SIOCSIFFLAGS: Final = 0x8914
 _IFF_UP: Final = 1
 
@@ -68,9 +66,6 @@ def open_network_namespace() -> Iterator[NetworkNamespace]:
 
 
 def _move_thread_to_new_namespace() -> None:
-    # Python has os.unshare only from 3.12.
-    if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNET) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"a network namespace can't be created: {os.strerror(number)}")
+    os.unshare(os.CLONE_NEWNET)
     with socket.socket() as control:
         fcntl.ioctl(control, _SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", _IFF_UP))

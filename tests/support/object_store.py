@@ -126,7 +126,7 @@ class S3Access:
                 self.create_bucket(_FIRST_BUCKET)
             for key in ("first", "second"):
                 client.put_object(Bucket=_FIRST_BUCKET, Key=key, Body=b"probe")
-        except (BotoCoreError, ClientError):
+        except BotoCoreError, ClientError:
             return False
         return True
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from collections.abc import Generator
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -17,7 +16,6 @@ from hack.cache import ROOT
 from hack.phases import FAILING
 from hack.suites import BY_NAME, SKIPS, names_test
 
-Report = TypeVar("Report", pytest.TestReport, pytest.CollectReport)
 _HOLDS_HERE = {
     "without root": lambda: os.geteuid() != 0,
     "in a shallow clone": lambda: (ROOT / ".git" / "shallow").exists(),
@@ -77,7 +75,7 @@ def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest
     return _failed_if_unlisted((yield))
 
 
-def _failed_if_unlisted(report: Report) -> Report:
+def _failed_if_unlisted[Report: (pytest.TestReport, pytest.CollectReport)](report: Report) -> Report:
     """In CI, turn a skip into a failure unless it is listed for a machine like this."""
     if report.skipped and os.environ.get("CI") and not _is_listed(report.nodeid):
         # pytest counts no failure of a report that has this attribute.

@@ -29,7 +29,7 @@ async def test_after_a_failure_the_others_have_ended_and_the_caller_goes_on_as_i
     assert ended == ["ended"]
     task = asyncio.current_task()
     assert task is not None
-    assert task.cancelling() == 0, "asyncio.timeout in Python 3.11.2 would raise CancelledError for TimeoutError"
+    assert task.cancelling() == 0
 
 
 async def test_who_is_cancelled_ends_all_of_it() -> None:

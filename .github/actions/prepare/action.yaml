@@ -1,5 +1,5 @@
 name: prepare
-description: Install Python, Java and Go, and restore the programs that an earlier run has built or downloaded.
+description: Install Python, Java, Maven, Node.js and Go, and restore the programs that an earlier run has built or downloaded.
 outputs:
   cache-hit:
     description: Whether the cache is the one for exactly these dependencies
@@ -12,14 +12,24 @@ runs:
   steps:
     - uses: actions/setup-python@v5
       with:
-        python-version: "3.11"
+        python-version-file: .python-version
     - uses: actions/setup-java@v4
       with:
         distribution: temurin
-        java-version: "17"
+        java-version: "25"
+    - name: Replace the runner's older Maven
+      shell: bash
+      working-directory: ${{ runner.temp }}
+      run: |
+        mvn -q -B dependency:copy -Dartifact=org.apache.maven:apache-maven:3.10.3:tar.gz:bin -DoutputDirectory=.
+        tar -xzf apache-maven-3.10.3-bin.tar.gz
+        echo "$PWD/apache-maven-3.10.3/bin" >> "$GITHUB_PATH"
+    - uses: actions/setup-node@v4
+      with:
+        node-version: "26"
     - uses: actions/setup-go@v5
       with:
-        go-version-file: e2e/cluster/embedded/helm/go.mod # the newest that one of them asks for
+        go-version-file: e2e/cluster/embedded/pause/go.mod # the newest that one of them asks for
         cache-dependency-path: e2e/cluster/embedded/*/go.sum
     - uses: actions/cache/restore@v4
       id: cache

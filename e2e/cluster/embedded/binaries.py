@@ -235,6 +235,18 @@ def redis() -> Path:
     return _ready_made_or_on_path("redis-server", "redis-server", "7.0")
 
 
+@cache
+def java_for_kafka_3() -> Path:
+    """Java 17. The logins of Kafka 3.1 use an API that Java has removed."""
+    package = _only_ready_made("openjdk", "17")
+
+    def unpack(work: Path) -> None:
+        with step(f"fetching Java {package.version} from conda-forge"):
+            (ready_made.fetch(package, work) / "lib" / "jvm").rename(work / "jvm")
+
+    return _kept(f"openjdk-{package.version}", ["jvm"], unpack) / "jvm" / "bin" / "java"
+
+
 def _ready_made_or_on_path(package: str, program: str, oldest: str) -> Path:
     if not ready_made.pinned(package) and (found := shutil.which(program)):
         return Path(found)

@@ -12,7 +12,7 @@ def offered(name: str, oldest: tuple[int, ...]) -> str | None:
     """Version of the package that apt would install here; None without apt, or if there is none that is new enough."""
     try:
         said = _run(["apt-cache", "policy", name])
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         return None
     found = re.search(r"^  Candidate: ((?:\d+:)?(\d+(?:\.\d+)*)\S*)$", said, re.MULTILINE)
     if found is None or tuple(map(int, found[2].split("."))) < oldest:

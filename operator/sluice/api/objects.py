@@ -6,7 +6,7 @@ import datetime
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from pydantic import ValidationError
 
@@ -85,16 +85,18 @@ KINDS: Final = KindCatalog(
 OLDER_THAN_CRDS: Final = "this operator is older than the CRDs and doesn't know the field; upgrade the operator"
 """The reason that the operator ignores a field of a spec."""
 
-SpecT = TypeVar("SpecT", bound=Model)
-StatusT = TypeVar("StatusT", bound=Status)
-
 
 class InvalidSpecError(Exception):
     """The stored spec can't be read; its text says which fields and why. Not retried until the object changes."""
 
 
+# Nothing here uses these names, but earlier releases exported them.
+SpecT = TypeVar("SpecT", bound=Model)
+StatusT = TypeVar("StatusT", bound=Status)
+
+
 @dataclass(frozen=True)
-class Resource(Generic[SpecT, StatusT]):
+class Resource[SpecT: Model, StatusT: Status]:
     """A parsed custom resource of Sluice: the metadata that Sluice uses, its spec and its status."""
 
     key: Key

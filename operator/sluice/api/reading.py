@@ -20,10 +20,11 @@ _UNKNOWN: Final = "extra_forbidden"
 _OWN: Final = "value_error"
 """Error type of the models' own validators. No CRD has all of their rules."""
 
+# Nothing here uses this name, but earlier releases exported it.
 ModelT = TypeVar("ModelT", bound=Model)
 
 
-def read(model: type[ModelT], part: Mapping[str, Any]) -> tuple[ModelT, tuple[str, ...]]:
+def read[ModelT: Model](model: type[ModelT], part: Mapping[str, Any]) -> tuple[ModelT, tuple[str, ...]]:
     """Parse a spec or status with ``model``, ignoring unknown fields; return it with the paths of these fields.
 
     Raises:
@@ -40,7 +41,7 @@ def read(model: type[ModelT], part: Mapping[str, Any]) -> tuple[ModelT, tuple[st
             raise error from None  # which names the unknown fields, too
 
 
-def read_what_is_known(model: type[ModelT], part: Mapping[str, Any]) -> ModelT | None:
+def read_what_is_known[ModelT: Model](model: type[ModelT], part: Mapping[str, Any]) -> ModelT | None:
     """Parse a spec or status, and drop unknown fields and invalid values; None if a required field is lost."""
     left: dict[str, Any] | None = None
     while True:
@@ -123,7 +124,7 @@ def _remove_at(part: Any, place: Sequence[int | str]) -> bool:
     for step in place:
         try:
             inner = part[step]
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             continue
         ancestors.append((part, step))
         part = inner

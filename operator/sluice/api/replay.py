@@ -28,8 +28,6 @@ from sluice.api.replay_validation import InvalidRecord as InvalidRecord
 from sluice.api.replay_validation import Validation
 from sluice.api.topic import TopicName
 
-Part = TypeVar("Part", bound=Model)
-
 
 class Ordering(StrEnum):
     """Policy for a replay that puts old values after newer ones."""
@@ -451,7 +449,11 @@ class ReplayJobSpec(Model):
         return _require_part(self.rewind_)
 
 
-def _require_part(part: Part | None) -> Part:
+# Nothing here uses this name, but earlier releases exported it.
+Part = TypeVar("Part", bound=Model)
+
+
+def _require_part[Part: Model](part: Part | None) -> Part:
     if part is None:
         raise LookupError("it is a ReplayJob of another mode")
     return part

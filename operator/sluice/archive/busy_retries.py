@@ -11,17 +11,15 @@ import random
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import wraps
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final
 
 from sluice.archive.errors import BucketBusyError
 
 BUSY_STATUSES: Final = (429, 503)
 PAUSES: Final = (1.0, 2.0, 4.0, 8.0)
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 
 
-def retry_while_busy(
+def retry_while_busy[**Arguments, Result](
     request: Callable[Arguments, Coroutine[Any, Any, Result]],
 ) -> Callable[Arguments, Coroutine[Any, Any, Result]]:
     """Decorate a request, so that it is repeated after each of the `PAUSES` while it raises `BucketBusyError`."""

@@ -352,7 +352,7 @@ class CommitChain:
         async def can_read(number: int) -> bool:
             try:
                 return await self.objects.fetch(commit_name(number)) is not None
-            except (DamagedArchiveError, ArchiveKeyError):
+            except DamagedArchiveError, ArchiveKeyError:
                 return False
 
         step = 1

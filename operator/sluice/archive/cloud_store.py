@@ -108,7 +108,7 @@ class CloudStore:
         try:
             with hide_environment(self._address.ambient_identity):
                 return kind(self._location.bucket, config=self.settings, client_options=options, retry_config=retries)
-        except (BaseError, ValueError):
+        except BaseError, ValueError:
             raise BucketRefusedError(
                 f"the credentials for {self.url} are malformed. Copy them again, exactly as {self._location.cloud} "
                 "issued them"
@@ -416,7 +416,7 @@ class VersionedS3Store(CloudStore):
             return (await self._find_oldest([name])).get(name)
         try:
             await self.client.get_async(self._root + name, options={"version": version, "head": True})
-        except (BaseError, OSError):  # HEAD tells no cause, and S3 answers a foreign id with 400
+        except BaseError, OSError:  # HEAD tells no cause, and S3 answers a foreign id with 400
             return (await self._find_oldest([name])).get(name)
         if len(self._present) >= _MOST_PRESENT:
             self._present.clear()

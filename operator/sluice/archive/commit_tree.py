@@ -177,14 +177,14 @@ class CommitTree:
         try:
             with parsing(block.name):
                 return decode_summary(self._chain.objects.open(block.name, data), wanted, whole=whole)
-        except (DamagedArchiveError, ArchiveKeyError):
+        except DamagedArchiveError, ArchiveKeyError:
             return None
 
     async def _try_to_fetch(self, block: CommitBlock) -> bytes | None:
         """None if it is missing or damaged. For a commit, that is raised only once it is needed."""
         try:
             return await (self._get(block.name) if block.level else self._require(block.name))
-        except (DamagedArchiveError, ArchiveKeyError):
+        except DamagedArchiveError, ArchiveKeyError:
             return None
 
     async def _get(self, name: str) -> bytes | None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Container, Hashable, Iterable, Mapping
 from itertools import chain
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sluice.archive.sealing import Document, refuse_newer_format
 from sluice.plan.archive.amendments import Amendment, ArchiveExpiry, ErasedKey, LockedCommits, NewTimeline, ReplacedKey
@@ -30,13 +30,11 @@ from sluice.plan.archive.commits import (
 )
 from sluice.plan.kafka_types import AclBinding
 
-T = TypeVar("T")
-H = TypeVar("H", bound=Hashable)
 new_tuple: Final = tuple.__new__
 """Makes a named tuple in half the time of its constructor."""
 
 
-class IndexTable(dict[H, int]):
+class IndexTable[H: Hashable](dict[H, int]):
     """Numbers its keys in the order in which they are first looked up."""
 
     def __missing__(self, key: H) -> int:
@@ -44,7 +42,7 @@ class IndexTable(dict[H, int]):
         return index
 
 
-def require_type(kind: type[T], value: object) -> T:
+def require_type[T](kind: type[T], value: object) -> T:
     """The value, which must have exactly this type."""
     if type(value) is not kind:
         raise TypeError(f"{type(value).__name__} in place of {kind.__name__}")

@@ -72,7 +72,7 @@ class Keyrings:
         _, folder, number = name.split("/")
         try:
             await self._open(folder, int(number))
-        except (ArchiveKeyError, DamagedArchiveError):
+        except ArchiveKeyError, DamagedArchiveError:
             return False
         return True
 

@@ -228,7 +228,7 @@ class MissingObjects:
         number = await find_last_link(catalog.commit_chain.objects.store, "commits", catalog.first_ignored - 1)
         try:
             return await catalog.read_commit(number)
-        except (DamagedArchiveError, ArchiveKeyError):
+        except DamagedArchiveError, ArchiveKeyError:
             return catalog.head
 
     def _knows_generation(self, number: int) -> bool:
@@ -254,7 +254,7 @@ class MissingObjects:
                 if self._may_have_ignored_chunks(key) or (is_unexpired and await self._has_chunks(key)):
                     name = topic.name if topic else f"id {key.topic_id}"
                     return f"the encryption key of topic {name} for {key.day} was destroyed without an amendment"
-        except (DamagedArchiveError, ArchiveKeyError):  # the reader that needs the object reports it
+        except DamagedArchiveError, ArchiveKeyError:  # the reader that needs the object reports it
             return None
         self._amendments_checked = catalog.amendments.count
         return None

@@ -50,7 +50,7 @@ async def _follow_commits(repository: ArchiveRepository) -> bool:
         return await _is_unchanged(repository.store, commit_name, first, known.digest if known else "")
     try:
         head = await catalog.read_commit(last)
-    except (DamagedArchiveError, ArchiveKeyError):
+    except DamagedArchiveError, ArchiveKeyError:
         return False  # the refresh reads the keys again, or raises the error with its remedies
     if all(timeline.number != head.timeline for timeline in catalog.amendments.timelines):
         return False  # the amendment that starts this archive generation is new, or hidden

@@ -121,7 +121,7 @@ class ArchiveGrant:
             value = json.loads(bytes(cramjam.zstd.decompress(data)))
             if value["format"] == _FORMAT:
                 return cls._read(value)
-        except (cramjam.DecompressionError, ValueError, TypeError, LookupError):
+        except cramjam.DecompressionError, ValueError, TypeError, LookupError:
             raise ValueError("its access grant is malformed") from None
         raise ValueError("its access grant was written by another release of Sluice")
 

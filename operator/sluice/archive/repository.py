@@ -173,7 +173,7 @@ class ArchiveRepository:
         # either the chain reaches it, or the search for the chain's end runs into damage.
         try:
             head = await chain.find_head(amendments=self.catalog.amendments)
-        except (DamagedArchiveError, ArchiveKeyError):
+        except DamagedArchiveError, ArchiveKeyError:
             return True
         return head is not None and head.number >= number
 
@@ -191,7 +191,7 @@ class ArchiveRepository:
         for name in {*named} - keyrings:
             try:
                 await objects.fetch(name)
-            except (DamagedArchiveError, ArchiveKeyError):
+            except DamagedArchiveError, ArchiveKeyError:
                 damaged.append(name)
         return repository.without(*damaged)
 
@@ -212,7 +212,7 @@ class ArchiveRepository:
             opener = PackOpener(self.identity.archive_id, chunks[0].pack, keys)
             for chunk in chunks:
                 opener.open(chunk, memoryview(sealed)[chunk.at - at :][: chunk.size])
-        except (DamagedArchiveError, ArchiveKeyError):  # the caller reports it, unless another version is intact
+        except DamagedArchiveError, ArchiveKeyError:  # the caller reports it, unless another version is intact
             return False
         return True
 

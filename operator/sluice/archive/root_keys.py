@@ -163,7 +163,7 @@ def decrypt_text(key: bytes, text: str, context: str) -> bytes | None:
     try:
         data = base64.b64decode(text)
         return AESGCM(key).decrypt(data[:12], data[12:], context.encode())
-    except (InvalidTag, ValueError):
+    except InvalidTag, ValueError:
         return None
 
 

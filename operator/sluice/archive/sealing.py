@@ -81,7 +81,7 @@ class SealedObjects:
         """Whether these bytes were sealed for this name, with a known index key."""
         try:
             self._decrypt(name, data)
-        except (DamagedArchiveError, ArchiveKeyError):
+        except DamagedArchiveError, ArchiveKeyError:
             return False
         return True
 

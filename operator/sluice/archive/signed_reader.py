@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ssl
 from contextlib import suppress
 from datetime import datetime
 from email.utils import parsedate_to_datetime
@@ -31,6 +30,7 @@ from sluice.http_requests import (
     read_body,
     read_part,
 )
+from sluice.tls_trust import get_system_context
 
 _LONGEST_WAIT_SECONDS: Final = 60
 _ERROR_BYTES: Final = 1024
@@ -51,7 +51,7 @@ class HttpSignedReader:
 
     def __init__(self, ca: str | None = None) -> None:
         try:
-            self._tls: ssl.SSLContext | bool = build_tls_context(ca) if ca else True  # aiohttp has the system's CAs
+            self._tls = build_tls_context(ca) if ca else get_system_context()
         except ValueError as error:
             raise BucketRefusedError(f"the bucket can't be used: {error}") from None
         self._session: aiohttp.ClientSession | None = None

@@ -15,6 +15,7 @@ from typing import Literal, Protocol
 
 from sluice.archive.errors import BucketRefusedError
 from sluice.plan.archive.bucket_urls import BucketLocation, parse_bucket_url
+from sluice.tls_trust import create_client_context
 
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
@@ -31,11 +32,11 @@ def read_clock_ms() -> int:
 
 def build_tls_context(ca: str | None) -> ssl.SSLContext:
     """A context that trusts the system's CAs, and those in ``ca``."""
-    context = ssl.create_default_context()
+    context = create_client_context()
     try:
         if ca:
             context.load_verify_locations(cadata=ca)
-    except (ssl.SSLError, TypeError):
+    except ssl.SSLError, TypeError:
         raise ValueError(
             "the CA isn't a certificate in PEM format. Provide a certificate that starts with BEGIN CERTIFICATE"
         ) from None

@@ -12,7 +12,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from operator import attrgetter
-from typing import Final, TypeVar
+from typing import Final
 
 from sluice.archive.catalog import PartitionExtent
 from sluice.archive.chain import (
@@ -55,8 +55,6 @@ from sluice.plan.archive.commits import (
 )
 from sluice.plan.archive.offset_ranges import subtract_ranges
 from sluice.plan.archive.repairs import PartitionDamage, is_repaired
-
-T = TypeVar("T")
 
 MOST_FINDINGS: Final = 1000
 _MOST_BLOCKING: Final = 100
@@ -259,7 +257,7 @@ class _Verifier:
                 or subtract_ranges([(finding.first, finding.end)], repaired[finding.place])
             ]
 
-    async def _confirm(self, check: Callable[[ArchiveVerification], Awaitable[T]]) -> T:
+    async def _confirm[T](self, check: Callable[[ArchiveVerification], Awaitable[T]]) -> T:
         """Run a check, add its findings to the result, and return its value.
 
         The operator may delete objects during a verification, but adds an amendment first. So a check with findings is
@@ -277,7 +275,7 @@ class _Verifier:
                 value = await check(found)
                 if found.findings:
                     await self._catch_up()
-            except (BucketUnreachableError, KeyManagerUnreachableError):
+            except BucketUnreachableError, KeyManagerUnreachableError:
                 if not pauses:
                     raise
                 await asyncio.sleep(pauses.pop(0))

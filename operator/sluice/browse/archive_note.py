@@ -17,7 +17,7 @@ async def describe_archive(kube: Kube | None, place: TopicPlace | None, since_ms
     try:
         bodies = await kube.list(API_VERSION, "Archive", place.cluster.namespace)
         archives = [parse(body, to_act=False) for body in bodies if place.cluster in clusters_of(body)]
-    except (KubeError, InvalidSpecError):  # few people may list Archives, and the other note says what is missing
+    except KubeError, InvalidSpecError:  # few people may list Archives, and the other note says what is missing
         return []
     labels = {} if place.body is None else place.body["metadata"].get("labels") or {}
     for archive in archives:

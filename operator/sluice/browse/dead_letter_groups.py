@@ -25,5 +25,5 @@ async def _list_groups(kube: Kube, namespace: str, place: TopicPlace) -> list[Co
             for body in await kube.list(API_VERSION, "ConsumerGroup", namespace)
             if (body["spec"].get("deadLetters") or {}).get("topic") == place.name and place.cluster in clusters_of(body)
         ]
-    except (KubeError, InvalidSpecError):  # a search needs no access to groups, and its result is the same without them
+    except KubeError, InvalidSpecError:  # a search needs no access to groups, and its result is the same without them
         return []

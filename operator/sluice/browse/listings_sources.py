@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, ready_condition
@@ -26,7 +26,6 @@ from sluice.plan.text import name_items
 if TYPE_CHECKING:
     from sluice.kube.client import Kube
 
-View = TypeVar("View", bound=SourcedView)
 OBJECTS_ALONE: Final = ", so only the information in Kubernetes is shown"
 
 
@@ -188,7 +187,7 @@ class ListingSources:
         self.note_failures("offsets", "partition", errors)
         return found
 
-    async def sign(self, view: View) -> View:
+    async def sign[View: SourcedView](self, view: View) -> View:
         """Return a copy of the view that includes its cluster, the Users that were used, and notes on what is
         missing.
         """

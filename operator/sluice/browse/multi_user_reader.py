@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from sluice.browse.session import KafkaSession, is_denied
 from sluice.kafka.errors import KafkaError
@@ -15,8 +15,6 @@ from sluice.plan.text import name_items
 if TYPE_CHECKING:
     from sluice.kafka.admin.client import KafkaAdmin
     from sluice.plan.browse.user_combination import UserCombination
-
-T = TypeVar("T")
 
 
 class CombinedReader:
@@ -43,7 +41,7 @@ class CombinedReader:
         users = sorted(f"{session.user.namespace}/{session.user.name}" for session in self._asked if session.user)
         return name_items("User", users) if users else self._session.identity
 
-    async def ask(
+    async def ask[T](
         self,
         permission: KafkaPermission,
         names: Collection[str] | None,
@@ -64,7 +62,7 @@ class CombinedReader:
             shares, self._combinations[permission] = await self._pool.share_out(permission, names, preferred)
         return await self.ask_each(shares, read)
 
-    async def ask_each(
+    async def ask_each[T](
         self, shares: Mapping[KafkaSession, Any], read: Callable[[KafkaAdmin, Any], Awaitable[T]]
     ) -> dict[KafkaSession, T]:
         """Call ``read`` for each session with its share. Raises a `KafkaError` only if every call fails."""

@@ -192,7 +192,7 @@ async def _list_partition_offsets(
 
 async def read_batches(
     session: KafkaSession, topic: str, ranges: Iterable[PartitionSpan], *, topic_id: str = ""
-) -> AsyncGenerator[BatchesRead, None]:
+) -> AsyncGenerator[BatchesRead]:
     """Read from all brokers at once, each partition in order, until the yielded spans add up to ``ranges``.
 
     ``ranges`` end at the last stable offset or before it. Close the generator (`aclosing`) to stop early.
@@ -214,7 +214,7 @@ async def read_batches(
 
 async def _fetch_from_leaders(
     brokers: BrokerConnections, topic: str, left: dict[int, PartitionSpan]
-) -> AsyncGenerator[BatchesRead, None]:
+) -> AsyncGenerator[BatchesRead]:
     """Yield the batches of the spans in ``left``, which are by partition, as the leaders' responses arrive.
 
     Each leader always has one Fetch request under way, even while the caller processes its previous response.
@@ -300,7 +300,7 @@ async def read_records(
     from_ms: int | None = None,
     to_ms: int | None = None,
     on_deleted: Callable[[PartitionSpan], None] | None = None,
-) -> AsyncGenerator[list[RawRecord], None]:
+) -> AsyncGenerator[list[RawRecord]]:
     """As `read_batches`, but lists of records of one partition, with timestamps in ``[from_ms, to_ms)``.
 
     ``on_deleted`` is told of offsets that Kafka deleted meanwhile. Without it, they are a `BrowseError`.

@@ -63,7 +63,7 @@ async def search_topic(
     *,
     count_only: bool = False,
     unevaluated: str | None = None,
-) -> AsyncGenerator[SearchStep, None]:
+) -> AsyncGenerator[SearchStep]:
     """Yield steps up to one whose progress has ``ended``. Close the generator (`aclosing`) to stop earlier.
 
     ``schema``: that of the values, for an expression; None: they are JSON. With ``count_only``, steps have no records.

@@ -129,7 +129,7 @@ def _order_by_time(record: RawRecord) -> tuple[int, int, int]:
 
 def read_spans(
     session: KafkaSession, topic: str, within: ResolvedRange, spans: Iterable[PartitionSpan], warn: Warn
-) -> AsyncGenerator[list[RawRecord], None]:
+) -> AsyncGenerator[list[RawRecord]]:
     """The records of ``spans`` that belong to the range, with a warning of those that Kafka deletes meanwhile."""
 
     def report(gone: PartitionSpan) -> None:
@@ -148,7 +148,7 @@ async def follow_records(
     after: ResolvedRange,
     partitions: Collection[int] | None,
     warn: Warn,
-) -> AsyncGenerator[list[RawRecord], None]:
+) -> AsyncGenerator[list[RawRecord]]:
     """The records that are committed after a range, also in new partitions. It waits for brokers that are away.
 
     Raises:
@@ -188,7 +188,7 @@ class _TopicFollower:
         self.positions = {span.partition: span.end for span in after.spans}
         self._start_quiet_period()
 
-    async def read_new_records(self) -> AsyncGenerator[list[RawRecord], None]:
+    async def read_new_records(self) -> AsyncGenerator[list[RawRecord]]:
         """The records between the positions and the current ends. The positions advance as records are read."""
         spans = await self._find_new_spans()
         async with aclosing(read_spans(self._session, self._topic, self._after, spans, self._warn)) as parts:

@@ -172,7 +172,7 @@ class MarkSources:
                 entry = json.loads(self._entries[key])
                 is_marked = bool(jobs.get(entry.get("uid")))
                 latest[subject] = [] if is_marked else list(placer.mark_entry(key, entry))
-            except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+            except ValueError, LookupError, TypeError, AttributeError, RecursionError:
                 damaged += 1
         if damaged:
             self.notes.append(

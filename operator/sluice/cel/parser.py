@@ -228,7 +228,7 @@ class CelParser:
         def operate(scope: Scope) -> Any:
             try:
                 return apply(scope, left(scope), right(scope), text)
-            except (ArithmeticError, TypeError):
+            except ArithmeticError, TypeError:
                 raise NotEvaluatedError(
                     f"{sign} has no result: an overflow, a division by zero or an invalid key"
                 ) from None
@@ -287,7 +287,7 @@ class CelParser:
         if kind in ("text", "int", "double"):
             try:
                 return self._make_constant(_read_literal(kind, sign + token), 1 + len(sign))
-            except (ValueError, KeyError, OverflowError):
+            except ValueError, KeyError, OverflowError:
                 raise self._refuse(f"{sign}{token} is out of range, or has an invalid escape", 1) from None
         if token == "(":  # noqa: S105 - a token of the expression
             node = self._parse()
@@ -470,7 +470,7 @@ def _make_call(name: str, arguments: list[Node], steps: int = 0, *, exactly: boo
         try:
             spend(scope, steps + cost(*values))
             return function(*values)
-        except (ArithmeticError, ValueError, TypeError, LookupError, OSError):  # OSError: a time zone's file
+        except ArithmeticError, ValueError, TypeError, LookupError, OSError:  # OSError: a time zone's file
             raise NotEvaluatedError(f"{name} was called with a value that is invalid or out of range") from None
 
     return call

@@ -134,7 +134,7 @@ def _judge(text: str, schemas: ValueSchemas, find: _Find, *, is_migration: bool)
     """
     try:
         findings = find(text, schemas.types)
-    except (ValueError, RecursionError):  # invalid syntax, or a chain of hundreds of operators
+    except ValueError, RecursionError:  # invalid syntax, or a chain of hundreds of operators
         return ExpressionVerdict()
     if any(finding.result is not None for finding in findings):
         findings = _allow_for_other_versions(text, findings, schemas, find, is_migration=is_migration)
@@ -227,7 +227,7 @@ def correct_expression(
                 unedited_end = edit.begin
         try:
             findings = [finding for finding in find(text) if finding.message not in unrelated_warnings]
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
         if not edits:
             return None

@@ -42,7 +42,7 @@ def _sum(items: list[Any]) -> Any:
 
 
 MIGRATION_OPERATORS: Final = OPERATORS | {sign: _mark_results(sign) for sign in "+-*/"}
-MIGRATION_FUNCTIONS: Final = (
+MIGRATION_FUNCTIONS: Final[dict[str, dict[tuple[type, ...], Callable[..., Any]]]] = (
     FUNCTIONS
     | EXACT_FUNCTIONS
     | {

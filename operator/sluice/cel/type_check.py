@@ -245,7 +245,7 @@ class _TypeChecker:
         try:
             if isinstance(text, str):
                 FUNCTIONS[call.syntax.name][str,](text)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             form = "2026-11-01T08:00:00Z, with a zone" if call.syntax.name == "timestamp" else "90s or 1h30m"
             why = f"a {call.syntax.name} is written like {form}"
             self._report(

@@ -168,7 +168,7 @@ def may_call(name: str, arguments: Sequence[Types]) -> bool:
             issubclass(wanted, alternative.kind) and (wanted, alternative.kind) != (bool, int) for alternative in given
         )
 
-    return any(all(map(takes, kinds, arguments)) for kinds in overloads)
+    return any(all(map(takes, kinds, arguments, strict=True)) for kinds in overloads)
 
 
 def find_call_result(name: str, arguments: Sequence[Types]) -> Types:

@@ -232,7 +232,7 @@ def _ask_kubectl(given: Mapping[str, str], *words: str) -> list[str]:
         printed = subprocess.check_output(
             ["kubectl", *words, *flags], stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=_TIMEOUT_SECONDS
         )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return []
     return [name for name in printed.decode(errors="replace").splitlines() if _HARMLESS.fullmatch(name)]
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager, suppress
 from datetime import UTC, datetime
-from typing import Any, Final, TypeVar, TypeVarTuple, cast
+from typing import Any, Final, cast
 
 import typer
 import yaml
@@ -23,10 +23,6 @@ from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError, ForbiddenError, KubeError, NotFoundError
-
-Arguments = TypeVarTuple("Arguments")
-T = TypeVar("T")
-ResourceT = TypeVar("ResourceT", bound=Resource[Any, Any])
 
 _SERVER_PREFIXES: Final = re.compile(r'admission webhook "[^"]*" denied the request: |Invalid value: "object": ')
 """Prefixes that the API server adds to Sluice's messages."""
@@ -79,7 +75,7 @@ async def open_kubernetes(context: str | None) -> AsyncIterator[Kube]:
         await kube.close()
 
 
-def with_kubernetes(
+def with_kubernetes[*Arguments, T](
     work: Callable[[Kube, *Arguments, str], Awaitable[T]],
 ) -> Callable[[*Arguments, str | None, str | None], T]:
     """Turn ``async work(kube, …, namespace)`` into ``work(…, namespace, context)``, which a command can call.
@@ -134,7 +130,7 @@ async def get_resource(
     return parsed
 
 
-async def wait_for_resource(
+async def wait_for_resource[ResourceT: Resource[Any, Any]](
     kube: Kube,
     resource: ResourceT,
     is_done: Callable[[ResourceT], bool],

@@ -88,7 +88,7 @@ def _follow_kustomization(file: Path, data: bytes) -> tuple[bool, list[Path]]:
     """Whether a kustomization may load Strimzi's objects from elsewhere, and the local paths that it may load."""
     try:
         sources = _list_sources(yaml.safe_load(decode_text(data)) or {})
-    except (ValueError, yaml.YAMLError, AttributeError, TypeError):
+    except ValueError, yaml.YAMLError, AttributeError, TypeError:
         return True, []
     # Its own directory counts too, because the import reads the manifests that the kustomization leaves out.
     local = [file.parent.resolve()]

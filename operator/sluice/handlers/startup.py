@@ -7,6 +7,7 @@ import base64
 import json
 import logging
 import os
+import ssl
 from collections.abc import Coroutine
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -48,6 +49,7 @@ from sluice.manifests.labels import MANAGED_BY
 from sluice.observability.events import Events
 from sluice.observability.health import HealthServer
 from sluice.observability.metrics import Metrics, ProbeMetrics
+from sluice.tls_trust import accept_older_certificates
 
 _LOG = logging.getLogger(__name__)
 _USED_SHARE: Final = 0.9
@@ -263,9 +265,21 @@ async def cleanup(memo: kopf.Memo, **_: Any) -> None:
         memo.operator.ending.set()
 
 
+class _ConnectionInfo(kopf.ConnectionInfo):
+    """Credentials with which kopf checks the API server's certificate as the operator's own client does."""
+
+    def as_ssl_context(self) -> ssl.SSLContext:
+        return accept_older_certificates(super().as_ssl_context())
+
+
 @kopf.on.login()
 def login(**kwargs: Any) -> kopf.ConnectionInfo | None:
     """Credentials for kopf's watches, found as those of the operator's own client are."""
+    found = _find_credentials(**kwargs)
+    return found and _ConnectionInfo(**vars(found))
+
+
+def _find_credentials(**kwargs: Any) -> kopf.ConnectionInfo | None:
     if "KUBERNETES_SERVICE_HOST" not in os.environ or "KUBECONFIG" in os.environ:
         return kopf.login_with_kubeconfig(**kwargs)
     found = kopf.login_with_service_account(**kwargs)
@@ -281,7 +295,7 @@ def token_renewal_time(token: str, now: datetime) -> datetime | None:
         claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
         issued = claims["iat"]
         stale = claims.get("kubernetes.io", {}).get("warnafter") or claims["exp"]
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return None
     due = datetime.fromtimestamp(issued + _USED_SHARE * (stale - issued), UTC)
     return due if due > now else None

@@ -181,7 +181,7 @@ def needs_new_certificate(data: Mapping[str, str], names: list[str], now: dateti
     try:
         certificate = x509.load_pem_x509_certificate(base64.b64decode(data["tls.crt"]))
         sans = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (KeyError, ValueError, x509.ExtensionNotFound):
+    except KeyError, ValueError, x509.ExtensionNotFound:
         return True
     covered = set(sans.get_values_for_type(x509.DNSName))
     complete = "tls.key" in data and "ca.crt" in data

@@ -232,6 +232,6 @@ def parse_valid_snapshot(name: str, text: bytes) -> Snapshot | None:
             and all(type(offset) is int and 0 <= offset < 2**63 for offset in snapshot.positions.values())
             and all(isinstance(text, str) for text in snapshot.metadata.values())
         )
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         return None
     return snapshot if sound else None

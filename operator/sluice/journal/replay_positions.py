@@ -7,7 +7,7 @@ import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.admin.client import KafkaAdmin
@@ -41,8 +41,6 @@ from sluice.plan.replay.progress import CommittedPosition
 log = logging.getLogger(__name__)
 
 _PAUSES: Final = (0.1, 0.2, 0.4, 0.8, 1.6)
-
-T = TypeVar("T")
 
 
 async def read_positions(
@@ -336,7 +334,7 @@ async def commit_offsets(admin: KafkaAdmin, group: str, places: Mapping[TopicPar
     await ask_coordinator(admin, group, ask)
 
 
-async def ask_coordinator(admin: KafkaAdmin, group: str, ask: Callable[[int], Awaitable[T]]) -> T:
+async def ask_coordinator[T](admin: KafkaAdmin, group: str, ask: Callable[[int], Awaitable[T]]) -> T:
     """Call ``ask`` with the id of the group's coordinator; retry briefly while the coordinator moves or is created."""
     for pause in (*_PAUSES, None):
         try:

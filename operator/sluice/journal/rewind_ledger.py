@@ -172,7 +172,7 @@ class RewindLedger:
         """Finish the entry of the Rewind that left ``mark`` on a group: its operator may have died after the commit."""
         try:
             key = json.loads(mark)["replay"]
-        except (ValueError, KeyError, TypeError):  # another client's metadata
+        except ValueError, KeyError, TypeError:  # another client's metadata
             return
         entry = (await self.read(key)).last
         if entry is not None and entry.state in _DONE and entry.mark == mark:

@@ -31,7 +31,7 @@ async def read_broker_settings(admin: KafkaAdmin, brokers: Collection[int]) -> B
         try:
             async with asyncio.timeout(ANSWER_SECONDS):
                 return await admin.describe_settings_in_effect(broker, keys)
-        except (KafkaUnreachableError, TimeoutError):
+        except KafkaUnreachableError, TimeoutError:
             return None
 
     asked = sorted(brokers)

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
-
-T = TypeVar("T")
 
 SHARED_SECONDS: Final = 3.0
 """Period in which later callers get the same failure."""
 
 
-class ConnectionAttempt(Generic[T]):
+class ConnectionAttempt[T]:
     """Runs ``make`` on demand. Concurrent callers share its result or its failure.
 
     The attempt goes on when a caller is cancelled, since other callers may be waiting.
@@ -60,7 +58,7 @@ class ConnectionAttempt(Generic[T]):
             raise
 
 
-def _retrieve_exception(task: asyncio.Task[T]) -> None:
+def _retrieve_exception[T](task: asyncio.Task[T]) -> None:
     """Retrieve the task's exception, so that asyncio doesn't log it when no caller is left."""
     if not task.cancelled():
         task.exception()

@@ -6,14 +6,12 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from kafka import errors as client_errors
 
 from sluice.api.reasons import Reason
 
-K = TypeVar("K")
-V = TypeVar("V")
 _UNKNOWN: Final = "UNKNOWN_SERVER_ERROR"
 
 
@@ -75,7 +73,7 @@ def name_cluster_in_errors(cluster: str | None) -> Iterator[None]:
 
 
 @dataclass
-class ResultsByKey(Generic[K, V]):
+class ResultsByKey[K, V]:
     """Outcome of a request about many topics, partitions or groups: a result or an error for each key."""
 
     found: dict[K, V] = field(default_factory=dict)

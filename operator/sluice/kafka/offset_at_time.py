@@ -6,7 +6,7 @@ The rule is in `sluice.plan.offset_at_time`.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.record_times import TimeReader
@@ -36,15 +36,14 @@ _RECORDS: Final = 4_000_000
 """Records whose timestamps are read one by one. Of further batches, only the header is read."""
 
 PartitionOffset = tuple[TopicPartition, int]
-_Result = TypeVar("_Result")
 
 
 class ReadAt(Protocol):
     """The method ``read_at`` of the admin client, of an archive, or of the connections of a worker or a search."""
 
-    def __call__(
-        self, places: Sequence[PartitionOffset], read: Callable[[PartitionOffset, bytes | None], _Result], size: int, /
-    ) -> Awaitable[list[_Result]]:
+    def __call__[Result](
+        self, places: Sequence[PartitionOffset], read: Callable[[PartitionOffset, bytes | None], Result], size: int, /
+    ) -> Awaitable[list[Result]]:
         """Results of ``read`` on ``size`` bytes, or one batch, from each offset on. It gets None for no batch."""
 
 

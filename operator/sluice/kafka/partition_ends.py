@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import TypeVar
 
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import Topics
@@ -13,7 +12,6 @@ from sluice.kafka.time_lookup import look_up_times
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import TopicPartition
 
-T = TypeVar("T")
 EndsOfTopics = Mapping[str, Mapping[TopicPartition, PartitionEnds]]
 
 
@@ -58,7 +56,7 @@ async def read_first_dated(admin: KafkaAdmin, topics: Topics) -> ResultsByKey[st
     return group_answers_by_topic(ResultsByKey(offsets, answers.errors))
 
 
-def group_answers_by_topic(answers: ResultsByKey[TopicPartition, T]) -> ResultsByKey[str, dict[TopicPartition, T]]:
+def group_answers_by_topic[T](answers: ResultsByKey[TopicPartition, T]) -> ResultsByKey[str, dict[TopicPartition, T]]:
     """Answers by topic; a topic has the error of any of its partitions."""
     grouped: ResultsByKey[str, dict[TopicPartition, T]] = ResultsByKey(
         errors={place.topic: error for place, error in answers.errors.items()}

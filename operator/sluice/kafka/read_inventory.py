@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
@@ -12,9 +12,6 @@ from sluice.kafka.principal_names import own_names
 from sluice.plan.importing.inventory import GroupFacts, Inventory, QuotaFacts, TopicFacts
 from sluice.plan.kafka_types import SHARE, ConfigValue, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.topic.changes import is_reserved
-
-K = TypeVar("K")
-T = TypeVar("T")
 
 _TOPICS_AT_ONCE: Final = 200
 """Their whole configuration is read: some 30 values each."""
@@ -29,7 +26,7 @@ async def take_inventory(admin: KafkaAdmin) -> Inventory:
     """
     unread: dict[str, str] = {}
 
-    async def allowed(what: str, work: Awaitable[T], otherwise: T) -> T:
+    async def allowed[T](what: str, work: Awaitable[T], otherwise: T) -> T:
         # Return `otherwise` if Kafka refuses, and report the part as unread, unless this Kafka has no such feature.
         try:
             return await work
@@ -62,7 +59,9 @@ async def _topics(
     return {name: topic_facts(described[name], config, moving) for name, config in configs.items()}
 
 
-def _note_refusals(kind: str, answers: ResultsByKey[str, dict[K, T]], unread: dict[str, str]) -> dict[str, dict[K, T]]:
+def _note_refusals[K, T](
+    kind: str, answers: ResultsByKey[str, dict[K, T]], unread: dict[str, str]
+) -> dict[str, dict[K, T]]:
     """Return the results, and add each topic or group that we may not read to ``unread``. Raise other errors."""
     for name, error in sorted(answers.errors.items()):
         if error.code not in TOPIC_OR_GROUP_DENIED:

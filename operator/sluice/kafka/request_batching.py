@@ -8,15 +8,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Sequence
-from typing import Generic, TypeVar
 
 from sluice.kafka.admin.requests import NAMES_PER_REQUEST
 from sluice.kafka.errors import KafkaRefusedError
 
-T = TypeVar("T")
 
-
-class RequestBatcher(Generic[T]):
+class RequestBatcher[T]:
     """Sends one request at a time, and collects the changes that arrive meanwhile into the next request.
 
     Args:

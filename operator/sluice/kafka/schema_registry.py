@@ -100,7 +100,7 @@ def _parse_retry_after(headers: Mapping[str, str]) -> float | None:
     try:
         now = parsedate_to_datetime(headers["Date"]) if "Date" in headers else datetime.now(UTC)
         return max(0.0, (parsedate_to_datetime(text) - now).total_seconds())
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
 
 
@@ -141,7 +141,7 @@ def _parse_body(body: bytes, status: int, access: RegistryAccess) -> Any:
         body = body.replace(credentials.encode(), b"(redacted)")
     try:
         return json.loads(body)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 
@@ -410,7 +410,7 @@ class RegistryClient:
             return RegisteredVersion(
                 SchemaVersion(text, int(answer["id"]), guid, int(answer["version"])), tuple(references)
             )
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             raise RegistryError(
                 f"returned a version of {subject} in a format that doesn't match Confluent's API"
             ) from None

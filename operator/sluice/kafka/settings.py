@@ -15,6 +15,7 @@ from typing import Any, Final
 from sluice.api.reasons import Reason
 from sluice.kafka.errors import NOT_ACCEPTED, KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.tokens import OAUTHBEARER, Extensions, LibraryTokens, TokenProvider
+from sluice.tls_trust import create_client_context
 
 CLIENT_ID: Final = "sluice"
 ADDRESS: Final = re.compile(r"(\[[^\[\]]+\]|[^:\[\]\s]+)(:(?P<port>[0-9]{1,5}))?")
@@ -70,7 +71,7 @@ class ConnectionSettings:
         """
         try:
             if verify:
-                context = ssl.create_default_context(cadata=self.ca_pem)
+                context = create_client_context(self.ca_pem)
             else:
                 context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
                 context.check_hostname, context.verify_mode = False, ssl.CERT_NONE

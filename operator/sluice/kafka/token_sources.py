@@ -16,6 +16,7 @@ from urllib.parse import quote, quote_plus, urlsplit
 
 from sluice.http_requests import KIB, HttpFailure, HttpRequestError, ResponseTooLargeError, open_session, send_request
 from sluice.kafka.tokens import Token, TokenError
+from sluice.tls_trust import create_client_context
 
 _REQUEST_SECONDS: Final = 10.0
 _AWS_SECONDS: Final = 30.0
@@ -82,8 +83,8 @@ class ClientCredentials:
     async def _post(self, form: Mapping[str, str], headers: Mapping[str, str] = {}) -> tuple[int, Mapping[str, Any]]:
         """The status of the response, and its JSON object, which is empty if the body is anything else."""
         try:
-            trust = await asyncio.to_thread(ssl.create_default_context, cadata=self.ca_pem)
-        except (ssl.SSLError, ValueError, TypeError):
+            trust = await asyncio.to_thread(create_client_context, self.ca_pem)
+        except ssl.SSLError, ValueError, TypeError:
             raise TokenError(f"the CA for {self._endpoint} can't be read: provide a PEM certificate") from None
         headers = {"Accept": "application/json", **headers}
         try:

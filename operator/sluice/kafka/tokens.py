@@ -72,7 +72,7 @@ class Token:
         try:
             _, payload, _ = self.value.split(".")
             claims = json.loads(base64.urlsafe_b64decode(payload + "=="))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return {}
         return claims if isinstance(claims, dict) else {}
 
@@ -120,7 +120,7 @@ def read_token_files(files: Mapping[str, str]) -> tuple[Token, Extensions]:
         facts = json.loads(files["token.json"])
         expires = None if facts["expires"] is None else float(facts["expires"])
         return Token.parse(files["token"], "the file token", expires), tuple(facts["extensions"].items())
-    except (KeyError, TypeError, AttributeError, ValueError, TokenError):
+    except KeyError, TypeError, AttributeError, ValueError, TokenError:
         raise ValueError(f"{OAUTHBEARER} needs the files token and token.json") from None
 
 

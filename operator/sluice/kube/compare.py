@@ -56,7 +56,7 @@ def is_contained(desired: Any, actual: Any) -> bool:
     if isinstance(desired, Sequence) and not isinstance(desired, str):
         if not isinstance(actual, Sequence) or isinstance(actual, str):
             return not desired and actual is None
-        return len(desired) == len(actual) and all(map(is_contained, desired, actual))
+        return len(desired) == len(actual) and all(map(is_contained, desired, actual, strict=True))
     return False
 
 
@@ -79,7 +79,7 @@ def _same_amounts(desired: Any, actual: Any) -> bool:
     """Whether two maps of resources have equal quantities: the API server rewrites 1024Mi as 1Gi."""
     try:
         return all(parse_quantity(value) == parse_quantity(actual[name]) for name, value in desired.items())
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return False
 
 

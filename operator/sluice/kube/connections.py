@@ -13,6 +13,8 @@ from aiohttp.client_reqrep import ConnectionKey
 from kubernetes.aio.client.configuration import Configuration
 from kubernetes.aio.client.rest import RESTClientObject
 
+from sluice.tls_trust import accept_older_certificates
+
 KEPT_SECONDS: Final = 60.0
 """Idle timeout of a connection: less than the 90 s after which the API server closes it."""
 APART_SECONDS: Final = 0.01
@@ -38,6 +40,7 @@ class KubeConnections(RESTClientObject):  # type: ignore[misc]  # it has no type
 
     def __init__(self, configuration: Configuration) -> None:
         super().__init__(configuration)
+        accept_older_certificates(self.ssl_context)
         self._slots = TimeSlots(APART_SECONDS)
         self._connector = _Connector(limit=self.maxsize, ssl=self.ssl_context, keepalive_timeout=KEPT_SECONDS)
         hooks = aiohttp.TraceConfig()

@@ -137,7 +137,7 @@ class Elector:
         if self._renewed is not None:
             try:
                 await self._write({"renewTime": _now()})
-            except (ConflictError, NotFoundError):
+            except ConflictError, NotFoundError:
                 _LOG.info("Lease %s/%s was modified while this replica held it", self._namespace, self._name)
             else:
                 self._renewed = started
@@ -165,7 +165,7 @@ class Elector:
                 if move is LeaseAction.TAKE and lease is not None:
                     spec |= {"acquireTime": _now(), "leaseTransitions": lease.transitions + 1}
                 await self._write(spec)
-        except (AlreadyExistsError, ConflictError, NotFoundError):
+        except AlreadyExistsError, ConflictError, NotFoundError:
             return  # another replica was faster; the next round reads the Lease again
         self._renewed = started
 

@@ -36,7 +36,7 @@ def keystore_contains(keystore: bytes, password: str, pair: KeyPair) -> bool:
     """Whether the password opens the keystore, and the keystore contains this certificate and its key."""
     try:
         key, certificate, _ = pkcs12.load_key_and_certificates(keystore, password.encode())
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return False
     if key is None or certificate is None:
         return False

@@ -115,12 +115,12 @@ def inspect_certificate(pair: KeyPair, authority_pem: str) -> CertificateFacts |
         certificate = x509.load_pem_x509_certificate(pair.cert_pem.encode())
         key = _private_key(pair.key_pem)
         authority = x509.load_pem_x509_certificate(authority_pem.encode())
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return None
     try:
         certificate.verify_directly_issued_by(authority)
         trusted = certificate.public_key() == key.public_key()
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         trusted = False
     common = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     return CertificateFacts(
@@ -161,7 +161,7 @@ def parse_keystore(keystore_pem: str) -> KeyPair | None:
     """Certificate and key of a node's keystore; None if they can't be read."""
     try:
         key = serialization.load_pem_private_key(keystore_pem.encode(), password=None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return None
     certificates = certificates_in(keystore_pem)
     return KeyPair(certificates[0], key_pem_of(key)) if certificates else None
@@ -172,7 +172,7 @@ def explain_bad_keystore(pair: KeyPair, now: datetime) -> str | None:
     try:
         certificate = x509.load_pem_x509_certificates(pair.cert_pem.encode())[0]
         key = _private_key(pair.key_pem)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return "can't be read"
     if "BEGIN PRIVATE KEY" not in pair.key_pem:
         return "has a private key that isn't in PKCS#8 format"

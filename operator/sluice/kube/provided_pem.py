@@ -9,7 +9,7 @@ import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from functools import cache
-from typing import Final, TypeVar
+from typing import Final
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
@@ -49,8 +49,6 @@ _MAY_BE_CRITICAL: Final = frozenset(
 )
 """Extensions that OpenSSL knows. Clients refuse a chain with another one that is critical (RFC 5280, 4.2)."""
 _UNREADABLE: Final = (ValueError, TypeError, UnsupportedAlgorithm, x509.DuplicateExtension, x509.InvalidVersion)
-
-_Extension = TypeVar("_Extension", bound=x509.ExtensionType)
 
 
 class _UnreadableError(Exception):
@@ -278,7 +276,9 @@ def _old_hash(certificate: x509.Certificate) -> str:
     return algorithm.name if algorithm is not None and algorithm.name in ("md5", "sha1") else ""
 
 
-def _extension(certificate: x509.Certificate, kind: type[_Extension]) -> _Extension | None:
+def _extension[ExtensionT: x509.ExtensionType, Extension: x509.ExtensionType](
+    certificate: x509.Certificate, kind: type[ExtensionT]
+) -> ExtensionT | None:
     try:
         return certificate.extensions.get_extension_for_class(kind).value
     except x509.ExtensionNotFound:

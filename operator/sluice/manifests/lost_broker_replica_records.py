@@ -62,5 +62,5 @@ def recorded_placements(body: Mapping[str, Any]) -> dict[str, dict[int, tuple[in
             }
             for topic, partitions in placements.items()
         }
-    except (ValueError, TypeError, AttributeError, zlib.error):
+    except ValueError, TypeError, AttributeError, zlib.error:
         return {}

@@ -50,6 +50,6 @@ def decode_secret(body: Mapping[str, Any] | None) -> dict[str, str]:
     for key, value in ((body or {}).get("data") or {}).items():
         try:
             decoded[key] = base64.b64decode(value, validate=True).decode()
-        except (binascii.Error, UnicodeDecodeError):
+        except binascii.Error, UnicodeDecodeError:
             continue
     return decoded

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sluice.api.containers import OWN_PREFIX, OWN_VOLUMES, Container
 from sluice.api.pods import CommonPodTemplate, PodTemplate, WorkerPodTemplate
 from sluice.manifests.metadata import Body
 
 _UNPRIVILEGED: Final = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
-_Template = TypeVar("_Template", bound=CommonPodTemplate)
 
 
-def add_pull_secrets(template: _Template, secrets: Iterable[str]) -> _Template:
+def add_pull_secrets[TemplateT: CommonPodTemplate, Template: CommonPodTemplate](
+    template: TemplateT, secrets: Iterable[str]
+) -> TemplateT:
     """The user's template, with the installation's pull Secrets in front of its own."""
     combined = list(dict.fromkeys([*secrets, *template.image_pull_secrets]))
     return template.model_copy(update={"image_pull_secrets": combined})

@@ -56,7 +56,7 @@ def previous_revision(stateful_set: Mapping[str, Any]) -> PreviousRevision | Non
         return PreviousRevision(
             since, read["design"], read["origin"], template, read.get("worked", True), read.get("lagged", False)
         )
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None  # a damaged annotation allows no rollback, as for a new node
 
 

@@ -9,6 +9,7 @@ import aiohttp
 import orjson
 
 from sluice.observability.http_pages import FetchError, fetch_page
+from sluice.tls_trust import create_client_context, get_system_context
 
 _SECONDS: Final = 10.0
 
@@ -24,7 +25,7 @@ class PrometheusClient:
         self._url = f"{address.rstrip('/')}/api/v1/query"
         self._headers = {"Authorization": f"Bearer {token}"} if token else {}
         try:
-            trusted = ssl.create_default_context(cadata=ca_pem) if ca_pem else True
+            trusted = create_client_context(ca_pem) if ca_pem else get_system_context()
         except (ssl.SSLError, ValueError) as error:
             raise FetchError("the CA certificates can't be read: they must be in PEM format") from error
         self._session = aiohttp.ClientSession(

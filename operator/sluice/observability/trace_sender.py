@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import secrets
+import ssl
 import threading
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import Final
+from typing import Any, Final
 
+import requests
 from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
 from opentelemetry.sdk.resources import Resource
 from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
@@ -26,6 +28,25 @@ _DEFAULTS: Final = {"OTEL_BSP_SCHEDULE_DELAY": "1000"}
 """A killed process loses the spans of one second, instead of the usual five."""
 _PROTOCOL: Final = "http/protobuf"
 _SCOPE: Final = InstrumentationScope("sluice", __version__)
+
+
+class _CollectorAdapter(requests.adapters.HTTPAdapter):
+    """Accepts the same certificates as `sluice.tls_trust` does. urllib3's own context has the strict checks."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        # It starts without CAs, and urllib3 adds those that the exporter names.
+        self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+    def build_connection_pool_key_attributes(self, *arguments: Any, **options: Any) -> Any:
+        host, pool = super().build_connection_pool_key_attributes(*arguments, **options)
+        return host, {**pool, "ssl_context": self._context}
+
+
+def _open_session() -> requests.Session:
+    session = requests.Session()
+    session.mount("https://", _CollectorAdapter())
+    return session
 
 
 class SpanSender:
@@ -52,7 +73,7 @@ class SpanSender:
             if "OTEL_SERVICE_NAME" not in variables:
                 own["service.name"] = service
             provider = TracerProvider(resource=Resource.create(own), shutdown_on_exit=False)
-            self._processor = BatchSpanProcessor(OTLPSpanExporter())
+            self._processor = BatchSpanProcessor(OTLPSpanExporter(session=_open_session()))
         self._resource = provider.resource
         self._sampler = provider.sampler
         # Without the id of this process, each operator's root is the same, and a backend can drop the repetitions.

@@ -9,9 +9,8 @@ from __future__ import annotations
 import base64
 import struct
 from collections.abc import Mapping
-from typing import Final, TypeVar
+from typing import Final
 
-P = TypeVar("P")
 _HEADER: Final = struct.Struct(">bq")
 """The format's version, and the partition's time."""
 _LENGTH: Final = struct.Struct(">i")
@@ -29,7 +28,7 @@ def is_streams_metadata(metadata: str) -> bool:
         end = _HEADER.size
         if version == _WITH_PROCESSORS and len(data) > end:
             end = _skip_processor_times(data, end)
-    except (ValueError, struct.error):
+    except ValueError, struct.error:
         return False
     if version not in (_TIME_ONLY, _WITH_PROCESSORS) or time_ms < _UNKNOWN_TIME or end != len(data):
         return False
@@ -52,12 +51,12 @@ def _skip_processor_times(data: bytes, at: int) -> int:
     return at
 
 
-def select_streams_metadata(metadata: Mapping[P, str]) -> dict[P, str]:
+def select_streams_metadata[P](metadata: Mapping[P, str]) -> dict[P, str]:
     """The part of a group's ``metadata``, by partition, that may be committed in another Kafka cluster."""
     return {place: text for place, text in metadata.items() if is_streams_metadata(text)}
 
 
-def carry_metadata(metadata: Mapping[P, str], before: Mapping[P, int], after: Mapping[P, int]) -> dict[P, str]:
+def carry_metadata[P](metadata: Mapping[P, str], before: Mapping[P, int], after: Mapping[P, int]) -> dict[P, str]:
     """The part of the ``metadata`` of the offsets ``before`` that is true of the offsets ``after``, in one cluster.
 
     Metadata belongs to its offset. Only that of Kafka Streams survives a move forward, because emitted windows remain

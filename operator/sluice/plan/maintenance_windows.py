@@ -73,7 +73,7 @@ def list_window_errors(windows: Sequence[MaintenanceWindow], field: str = "maint
 def _find_window_error(window: MaintenanceWindow) -> str | None:
     try:
         ZoneInfo(window.time_zone)
-    except (ZoneInfoNotFoundError, ValueError, OSError):  # (America/Argentina is a folder of the database)
+    except ZoneInfoNotFoundError, ValueError, OSError:  # (America/Argentina is a folder of the database)
         return f"timeZone {window.time_zone} is unknown: use an IANA name, such as Europe/Berlin"
     try:
         if _next_opening(window, datetime.now(UTC)) is None:

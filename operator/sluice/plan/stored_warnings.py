@@ -8,13 +8,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_rewind import RewindStatus
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, list_texts, sort_by_weight
-
-Plan = TypeVar("Plan", ReplayPlan, RewindStatus)
 
 _CODES: Final = {str(code): code for code in WarningCode}
 _RELEASED_PATTERNS: Final = (
@@ -86,13 +84,13 @@ def find_warnings(plan: ReplayPlan | RewindStatus, *codes: WarningCode) -> list[
     return [warning for warning in read_warnings(plan) if warning.code in codes]
 
 
-def with_warnings(plan: Plan, warnings: Iterable[ReplayWarning]) -> Plan:
+def with_warnings[Plan: (ReplayPlan, RewindStatus)](plan: Plan, warnings: Iterable[ReplayWarning]) -> Plan:
     """A copy of the plan with these warnings instead of its own."""
     stored = serialize_warnings(warnings)
     return plan.model_copy(update={"warnings": stored["warnings"], "warning_codes": stored["warningCodes"] or None})
 
 
-def add_warnings(plan: Plan, warnings: Iterable[ReplayWarning]) -> Plan:
+def add_warnings[Plan: (ReplayPlan, RewindStatus)](plan: Plan, warnings: Iterable[ReplayWarning]) -> Plan:
     """A copy of the plan that also has these warnings. It may have one already, without a code or with another."""
     by_text = {warning.text: warning for warning in [*read_warnings(plan), *warnings]}
     return with_warnings(plan, by_text.values())
@@ -103,4 +101,4 @@ def _pair_with_codes(texts: Sequence[str], names: Sequence[str]) -> list[ReplayW
         codes = [_CODES.get(name, WarningCode.UNCLASSIFIED) for name in names]  # a later release may have more
     else:
         codes = [translate_released_warning(text) for text in texts]
-    return sort_by_weight(map(ReplayWarning, codes, texts))
+    return sort_by_weight(map(ReplayWarning, codes, texts, strict=True))

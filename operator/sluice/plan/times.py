@@ -37,7 +37,7 @@ def format_day(time_ms: int) -> str:
         return "an unknown time"
     try:
         return f"{datetime.fromtimestamp(time_ms / 1000, UTC):%Y-%m-%d}"
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return f"{time_ms} ms after 1970"
 
 
@@ -47,7 +47,7 @@ def format_ms(time_ms: int) -> str:
         return format_day(time_ms)
     try:
         return format_time(datetime.fromtimestamp(time_ms // 1000, UTC))
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return format_day(time_ms)
 
 

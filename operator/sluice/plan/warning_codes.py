@@ -13,9 +13,7 @@ import inspect
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum, StrEnum
-from typing import ParamSpec, Self
-
-Values = ParamSpec("Values")
+from typing import Self
 
 
 class Weight(IntEnum):
@@ -175,7 +173,7 @@ class ReplayWarning:
         return replace(self, text=f"{self.text} ({label})", values={**self.values, "cluster": label})
 
 
-def warning_sentence(code: WarningCode) -> Callable[[Callable[Values, str]], Callable[Values, ReplayWarning]]:
+def warning_sentence[**Values](code: WarningCode) -> Callable[[Callable[Values, str]], Callable[Values, ReplayWarning]]:
     """Decorate a function that makes a sentence from values, so that it returns the whole warning."""
 
     def decorate(describe: Callable[Values, str]) -> Callable[Values, ReplayWarning]:

@@ -71,7 +71,7 @@ def compare_json_schemas(reader: JsonSchema, writer: JsonSchema) -> list[SchemaD
                 found[difference.field] = difference
             if sum(each.verdict == ChangeVerdict.BREAKING for each in found.values()) == _MOST_DIFFERENCES:
                 break
-    except (UndecidedError, RecursionError, OverflowError, ReferencingError, ValueError):
+    except UndecidedError, RecursionError, OverflowError, ReferencingError, ValueError:
         found.setdefault(_TOP, SchemaDifference(ChangeVerdict.UNKNOWN, _TOP, "the schemas are too complex to compare"))
     return list(found.values())
 

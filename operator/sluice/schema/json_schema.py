@@ -277,7 +277,7 @@ class JsonSchema:
 
         try:
             return orjson.dumps(prepare_json(value, self.top), option=orjson.OPT_NON_STR_KEYS)
-        except (TypeError, ValueError, RecursionError):
+        except TypeError, ValueError, RecursionError:
             raise MisfitError(
                 "it contains something that JSON can't represent, such as bytes, a duration, NaN or unknown fields"
             ) from None
@@ -317,7 +317,7 @@ def _parse_with(payload: bytes, parse_number: Callable[[str], Any]) -> Any:
     try:
         orjson.loads(payload)  # rejects what `json` would let pass, such as NaN
         return json.loads(payload, parse_int=parse_number, parse_float=parse_number, object_pairs_hook=make_object)
-    except (ValueError, ArithmeticError, RecursionError):
+    except ValueError, ArithmeticError, RecursionError:
         raise MisfitError("it isn't JSON, or is nested too deeply") from None
 
 

@@ -85,7 +85,7 @@ def decode_file(text: str) -> FileDescriptorProto | None:
     """The descriptor in a text that is Base64, as registries and confluent-kafka's serializer exchange them."""
     try:
         file = FileDescriptorProto.FromString(b64decode("".join(text.split()), validate=True))
-    except (ValueError, DecodeError):
+    except ValueError, DecodeError:
         return None
     return file if file.ListFields() else None
 

@@ -57,7 +57,7 @@ def view_message(message: Any, exactly: bool = False) -> Any:
             return keep_nanos(time, message.ToNanoseconds()) if exactly else time
         if name in _JSON:
             return json_format.MessageToDict(message)
-    except (ValueError, OverflowError, AttributeError, json_format.Error):
+    except ValueError, OverflowError, AttributeError, json_format.Error:
         raise MisfitError(f"a {name} is out of its range") from None
     if name in _WRAPPERS:
         return message.value
@@ -166,7 +166,7 @@ def _fill_from_json(message: Any, name: str, view: Any) -> None:
         json_format.ParseDict(prepared, message)
         if name in _JSON and json_format.MessageToDict(message) != prepared:
             raise OverflowError(name)
-    except (json_format.Error, TypeError, ValueError, OverflowError):
+    except json_format.Error, TypeError, ValueError, OverflowError:
         raise MisfitError(
             f"it isn't a {name} in JSON, or contains a number that a double can't represent exactly"
         ) from None
@@ -215,7 +215,7 @@ def _fill_field(message: Any, field: Any, value: Any) -> None:
                 fill_message(target.add(), item)
         else:
             target.extend([_convert_scalar(field, item) for item in value])
-    except (TypeError, ValueError, KeyError, OverflowError):
+    except TypeError, ValueError, KeyError, OverflowError:
         raise MisfitError(f"{field.full_name} has a value that is of the wrong type or out of range") from None
 
 

@@ -245,7 +245,7 @@ def check_schema(schema: Schema) -> None:
     """Raise a ValueError if the schema is invalid, or is a schema registry's whole answer, which accepts any value."""
     try:
         parsed = json.loads(schema.definition)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         parsed = None  # `compile_schema` says where
     wrapped = isinstance(parsed, dict) and isinstance(parsed.get("schema"), str)
     if wrapped and parsed.keys().isdisjoint({"type", "$schema", "$ref", "properties"}):

@@ -58,7 +58,7 @@ def hash_without_documentation(format_: str, text: str) -> str:
     else:
         try:
             content = _remove_keywords(json.loads(remove_json_comments(text)), _DOCUMENTATION[format_])
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             content = text  # compiling it says what is wrong
     return sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()
 

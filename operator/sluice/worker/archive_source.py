@@ -74,7 +74,7 @@ class ArchiveSource:
 
     async def read(
         self, wanted: Sequence[WantedBatches], size: int, *, unopened: bool = False
-    ) -> AsyncGenerator[_Answer, None]:
+    ) -> AsyncGenerator[_Answer]:
         self._reread_grant()
         # Each partition is read from the archive, read from Kafka, or reported as missing.
         archived, live, missing = self._divide(wanted)
@@ -195,7 +195,7 @@ class ArchiveSource:
 
     async def _read_live(
         self, wanted: Sequence[WantedBatches], size: int, *, unopened: bool
-    ) -> AsyncGenerator[_Answer, None]:
+    ) -> AsyncGenerator[_Answer]:
         """Yield about ``size`` bytes of the wanted partitions from Kafka instead of the archive.
 
         If Kafka has deleted a wanted offset that the archive may still receive, nothing is reported as missing. The

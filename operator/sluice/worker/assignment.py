@@ -48,7 +48,7 @@ class KafkaAccesses:
         try:
             value = json.loads(text)
             return cls(_access(value["source"]), _access(value["target"]))
-        except (ValueError, TypeError, KeyError, AttributeError):
+        except ValueError, TypeError, KeyError, AttributeError:
             return None
 
 
@@ -239,7 +239,7 @@ class Assignment:
 
         Optional fields are left out if unset, so that a worker of an earlier release can read a plan that it supports.
         """
-        value = asdict(replace(self, slices=(), gaps={})) | {
+        value: dict[str, Any] = asdict(replace(self, slices=(), gaps={})) | {
             "format": FORMAT,
             "routes": [route.as_json() for route in self.routes],
             "slices": [s.row() for s in self.slices],
@@ -269,7 +269,7 @@ class Assignment:
             value = expand_assignment(json.loads(text))
             if value.pop("format") != FORMAT:
                 raise BadPlanError("the plan was written by a different version of Sluice")
-            parsed = {
+            parsed: dict[str, Any] = {
                 "source": _access(value["source"]),
                 "target": _access(value["target"]),
                 "routes": tuple(TopicRoute.read(route) for route in value["routes"]),

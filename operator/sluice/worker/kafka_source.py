@@ -59,7 +59,7 @@ class KafkaSource:
 
     async def read(
         self, wanted: Sequence[WantedBatches], size: int, *, unopened: bool = False
-    ) -> AsyncGenerator[tuple[TopicPartition, FetchedBatches | MissingOffsets], None]:
+    ) -> AsyncGenerator[tuple[TopicPartition, FetchedBatches | MissingOffsets]]:
         """Send one Fetch to the common leader of ``wanted``, and yield each partition's batches or missing offsets.
 
         With ``unopened``, the caller reads only the headers of most batches, so their records may remain in pipes.

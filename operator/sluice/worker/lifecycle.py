@@ -10,7 +10,7 @@ import random
 import signal
 import time
 from pathlib import Path
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from sluice.kafka.record_errors import DeniedError, DoubtError
 from sluice.worker.errors import ArchiveOutageError, ExitCode, GaveUpError, UnreachableError
@@ -24,7 +24,6 @@ _DENIED_SECONDS: Final = 20.0
 """Period in which a missing permission or topic may only mean that it hasn't propagated to a broker yet."""
 _FIRST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 5.0
-Result_co = TypeVar("Result_co", covariant=True)
 
 
 class Retries:
@@ -70,7 +69,7 @@ class Retries:
         self._pause = min(self._pause * 2, _LONGEST_PAUSE)
 
 
-class StoppableWorker(Protocol[Result_co]):
+class StoppableWorker[Result_co](Protocol):
     """The work of a worker's process."""
 
     def stop(self) -> None:
@@ -80,7 +79,7 @@ class StoppableWorker(Protocol[Result_co]):
         """Work to the end; returns None if stopped before."""
 
 
-async def run_until_signal(worker: StoppableWorker[Result_co], late: str) -> Result_co | None:
+async def run_until_signal[Result_co](worker: StoppableWorker[Result_co], late: str) -> Result_co | None:
     """Run a worker, which SIGTERM stops. ``late`` is logged if its last commit takes too long."""
     loop = asyncio.get_running_loop()
     patience = asyncio.timeout(None)

@@ -71,7 +71,7 @@ class BatchSource(Protocol):
 
     def read(
         self, wanted: Sequence[WantedBatches], size: int, *, unopened: bool = False
-    ) -> AsyncGenerator[tuple[TopicPartition, SourceAnswer], None]:
+    ) -> AsyncGenerator[tuple[TopicPartition, SourceAnswer]]:
         """Yield about ``size`` bytes of one group, at most once for each partition. The caller asks again for the rest.
 
         The first partition with records gets a whole batch, however large. Nothing comes from an open transaction on.

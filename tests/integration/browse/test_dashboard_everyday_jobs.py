@@ -7,7 +7,7 @@ import json
 import re
 from collections.abc import Coroutine
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from confluent_kafka import Producer
 from playwright.sync_api import Locator, Page, Route, expect
@@ -34,7 +34,6 @@ from tests.integration.support.waiting import eventually
 from tests.integration.support.world import World
 from tests.support.kafka import KafkaCluster
 
-T = TypeVar("T")
 MINUTE = 60_000
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
 ORDERS_IN_A_PARTITION = 80
@@ -242,7 +241,7 @@ async def test_dead_letters_show_their_reasons_lead_to_their_origins_and_are_sen
     await browse(here, f"topics/{letters}", story)
 
 
-def wait_for(step: Coroutine[Any, Any, T], loop: asyncio.AbstractEventLoop) -> T:
+def wait_for[T](step: Coroutine[Any, Any, T], loop: asyncio.AbstractEventLoop) -> T:
     """Run a step of the world from the browser's thread."""
     return asyncio.run_coroutine_threadsafe(step, loop).result()
 

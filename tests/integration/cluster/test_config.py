@@ -103,7 +103,7 @@ async def _hangs_up(client: KafkaAdmin, seconds: float = 20) -> bool:
             return await reader.read(1) == b""
     except TimeoutError:
         return False
-    except (ssl.SSLError, ConnectionError):
+    except ssl.SSLError, ConnectionError:
         return True
     finally:
         writer.close()

@@ -47,7 +47,7 @@ async def reconcile_until_reason(here: World, key: Key, reason: str) -> str:
     async def message() -> str | None:
         try:
             await here.reconcile(key)
-        except (KafkaError, WaitingError):
+        except KafkaError, WaitingError:
             return None
         conditions = (await here.status(key)).get("conditions", ())
         return next((found["message"] for found in conditions if found["reason"] == reason), None)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from random import Random
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from tests.integration.support.raw_producer import CODECS
 from tests.integration.support.replay_cases import Bound, Case, Clock, End, Era, Override, Part, Records
@@ -33,7 +33,6 @@ _HEADERS: Final = (
     {"name": "tenant", "regex": "2$"},
     {"name": "internal", "absent": True},
 )
-T = TypeVar("T")
 
 
 def drawn(number: int) -> Case:
@@ -45,7 +44,7 @@ class _Draw:
     def __init__(self, chance: Random) -> None:
         self._chance = chance
 
-    def _rarely(self, common: T, *rare: T, odds: float = 0.2) -> T:
+    def _rarely[T](self, common: T, *rare: T, odds: float = 0.2) -> T:
         return self._chance.choice(rare) if self._chance.random() < odds else common
 
     def _moment(self) -> int:

@@ -13,7 +13,6 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from e2e.support.checker import differences
 from e2e.support.kafka import Content
@@ -41,7 +40,6 @@ from tests.integration.support.replay_rules import Source, Written, destination,
 from tests.integration.support.replay_writing import Writer, open_since, source_of, target_of
 from tests.support.kafka import KafkaCluster
 
-T = TypeVar("T")
 _AT_ONCE = 32
 
 
@@ -175,7 +173,7 @@ class Trials:
         assert await Worker(told, self._folder, shard).run() is not None
 
 
-async def _patiently(act: Callable[[], Awaitable[T]]) -> T:
+async def _patiently[T](act: Callable[[], Awaitable[T]]) -> T:
     """Again while Kafka can't be reached, as the operator does."""
     async with asyncio.timeout(PATIENCE):
         while True:

@@ -139,7 +139,9 @@ def test_a_consumer_gets_no_bursts_from_large_batches_a_paused_worker_or_a_dead_
         second.kill()
     assert sorted(int(key) for of in records(got).values() for key, *_ in of) == list(range(count))
     offsets = [[offset for offset, _ in got[partition]] for partition in range(3)]
-    readable = [(began, ended, sum(map(bisect_left, offsets, ends))) for began, ended, ends in consumer.looks]
+    readable = [
+        (began, ended, sum(map(bisect_left, offsets, ends, strict=True))) for began, ended, ends in consumer.looks
+    ]
     for (began, _, before), (_, ended, after) in combinations(readable, 2):
         # That is three times the pace in one second, and 1.2 times in ten.
         assert after - before <= (ended - began + 2) * pace, f"{after - before} records in {ended - began:.1f} s"

@@ -270,7 +270,7 @@ def _patch(request, before):
         raise NotImplementedError(f"the double takes no patch of the type {request.content_type}")
     try:
         return jsonpatch.apply_patch(copy_value(before), request.body, in_place=True)
-    except (jsonpatch.JsonPatchException, jsonpatch.JsonPointerException):
+    except jsonpatch.JsonPatchException, jsonpatch.JsonPointerException:
         raise ApiError(422, "Invalid", "the server rejected our request due to an error in our request") from None
 
 

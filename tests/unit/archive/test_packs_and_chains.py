@@ -326,7 +326,7 @@ def test_a_malformed_document_is_refused_or_gives_a_usable_value(document, decod
         try:
             with parsing("an object"):
                 value = decode(mutate(document, draw))
-        except (DamagedArchiveError, NewerFormatError):
+        except DamagedArchiveError, NewerFormatError:
             refused += 1
         else:
             encode(value)

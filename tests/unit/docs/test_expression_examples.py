@@ -7,7 +7,6 @@ import re
 import shlex
 from collections.abc import Iterator
 
-import click
 import pytest
 import typer.main
 import yaml
@@ -60,7 +59,7 @@ def find_in_page(text):
         yield from [code] if is_meant or is_example(code) else []
 
 
-def find_in_help(command: click.Command) -> Iterator[str]:
+def find_in_help(command) -> Iterator[str]:
     """Help has no backticks, so an example is the longest expression from where a field of the value is named."""
     for text in (
         command.help or "",

@@ -94,7 +94,8 @@ class SchemaDrawing:
                 symbols = [self._name() for _ in range(self.random.choice([1, 3, 3, 70]))]
                 return {"type": "enum", "name": self._name(), "symbols": symbols}
             case "fixed":
-                return {"type": "fixed", "name": self._name(), "size": self.random.randrange(9)}
+                # fastavro rejects the size 0, which test_avro.py covers.
+                return {"type": "fixed", "name": self._name(), "size": max(1, self.random.randrange(9))}
             case "array":
                 return {"type": "array", "items": self._type(depth - 1)}
             case "map":

@@ -51,7 +51,7 @@ def typed(draw: st.DrawFn, depth: int, name: str) -> Typed:
             symbols = [f"S{number}" for number in range(draw(st.sampled_from([1, 3, 70])))]
             return {"type": "enum", "name": name, "symbols": symbols}, st.sampled_from(symbols)
         case "fixed":
-            size = draw(st.integers(0, 20))
+            size = draw(st.integers(1, 20))
             return {"type": "fixed", "name": name, "size": size}, st.binary(min_size=size, max_size=size)
         case "union":
             branches = draw(st.lists(st.sampled_from(IN_UNIONS), min_size=1, unique=True))
@@ -284,6 +284,12 @@ def test_values_without_the_meaning_that_their_logical_type_has_are_invalid(sche
 
 
 @pytest.mark.timeout(30)
+def test_a_fixed_of_size_zero_takes_no_bytes() -> None:
+    empty = avro({"type": "fixed", "name": "F", "size": 0})
+    assert (misfit(empty, b""), read(empty, b"")) == (None, b"")
+    assert misfit(empty, b"x") is not None
+
+
 def test_a_fixed_decimal_can_promise_no_billions_either() -> None:
     large = {"type": "fixed", "name": "F", "size": 2**40, "logicalType": "decimal", "precision": 9}
     assert misfit(avro(large), b"\0" * 50) is not None

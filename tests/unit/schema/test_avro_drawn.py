@@ -26,7 +26,7 @@ def is_alike(ours: Any, theirs: Any) -> bool:
     if isinstance(ours, dict) and isinstance(theirs, dict):
         return ours.keys() == theirs.keys() and all(is_alike(ours[key], theirs[key]) for key in ours)
     if isinstance(ours, list) and isinstance(theirs, list):
-        return len(ours) == len(theirs) and all(map(is_alike, ours, theirs))
+        return len(ours) == len(theirs) and all(map(is_alike, ours, theirs, strict=True))
     if isinstance(ours, float) and isinstance(theirs, int | float):
         return math.isclose(ours, theirs, rel_tol=1e-7) or (math.isnan(ours) and math.isnan(theirs))
     return bool(ours == (theirs.encode() if isinstance(ours, bytes) and isinstance(theirs, str) else theirs))
@@ -76,7 +76,7 @@ def test_versions_are_converted_and_read_as_fastavro_does_and_the_comparison_for
             converted = convert(plan, payload)
             try:
                 expected = fastavro.schemaless_reader(BytesIO(payload), their_writer, their_reader)
-            except (SchemaResolutionError, UnicodeDecodeError):
+            except SchemaResolutionError, UnicodeDecodeError:
                 # fastavro also refuses an empty array or map whose items couldn't be read.
                 assert faults, seed
                 assert isinstance(converted, str) or any(e in repr(plan.read(payload)) for e in ("[]", "{}")), seed

@@ -66,7 +66,7 @@ def test_a_reference_to_a_file_that_exists_is_not_followed(tmp_path: Any) -> Non
         ({"$ref": "b/money.json"}, {"money.json": {}}, "it refers to b/money.json, which isn't among its imports"),
         ({"$ref": "money.json"}, {"money.json": []}, "the import money.json has to be an object"),
         ({"$ref": "money.json"}, {"money.json": {"minimum": "x"}}, "the import money.json: at /minimum"),
-        ({"pattern": r"^[\p{L} ]{1,255}$"}, {}, "too large .* maxLength"),
+        ({"pattern": r"^(\p{L} ){1,255}$"}, {}, "too large .* maxLength"),
         ({"pattern": r"^[\w-\.]+@shop$"}, {}, "a hyphen next to a class"),
         ({"pattern": "^(?!x)"}, {}, "look-around"),
         ({"pattern": "(a"}, {}, "check its brackets"),

@@ -28,7 +28,7 @@ def draw_message(random: Random, descriptor: Any) -> Any:
             value = {"k": value} if is_map else [value] * 2 if field.is_repeated else value
             try:
                 message(**{field.name: value})
-            except (TypeError, ValueError, OverflowError):
+            except TypeError, ValueError, OverflowError:
                 continue
             arguments[field.name] = value
             break

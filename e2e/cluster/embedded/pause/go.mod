@@ -1,3 +1,3 @@
 module sluice.dev/e2e/pause
 
-go 1.25.0
+go 1.27.0

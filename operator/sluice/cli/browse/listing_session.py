@@ -11,7 +11,7 @@ from typing import NamedTuple
 import typer
 
 from sluice.api.objects import Key
-from sluice.browse.listings_sources import OBJECTS_ALONE, View
+from sluice.browse.listings_sources import OBJECTS_ALONE
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
 from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, locate_cluster, locate_topic, open_session
 from sluice.cli.browse.connect import open_config_session
@@ -23,6 +23,7 @@ from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.plan.browse.missing_permission_notes import as_sentence
+from sluice.plan.browse.object_views import SourcedView
 from sluice.plan.browse.terminal_escaping import escape_controls
 
 
@@ -69,7 +70,7 @@ async def print_or_watch(
     return code
 
 
-def run_listing(
+def run_listing[View: SourcedView](
     flags: AccessFlags,
     topic: str | None,
     read: Callable[[ListingTarget], Awaitable[View]],
@@ -121,7 +122,7 @@ class _ListingReader:
         self._session: KafkaSession | None = None
         self._has_seen_kafka = False
 
-    async def read(self, read: Callable[[ListingTarget], Awaitable[View]]) -> View:
+    async def read[View: SourcedView](self, read: Callable[[ListingTarget], Awaitable[View]]) -> View:
         """Read the view once, and open a session first if there is none.
 
         If Kafka can't be reached, the view contains only the Kubernetes objects. But if Kafka has answered earlier,

@@ -113,7 +113,7 @@ class _Tail:
                 f"--last {last} shows the end of the range. To see the records at its start, use --limit {last} instead"
             )
 
-    async def show_all(self, parts: AsyncGenerator[list[RawRecord], None]) -> None:
+    async def show_all(self, parts: AsyncGenerator[list[RawRecord]]) -> None:
         async with aclosing(parts):
             async for records in parts:
                 await self._show(records)

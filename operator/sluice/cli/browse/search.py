@@ -115,7 +115,7 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
 
 
 async def _print_steps(
-    steps: AsyncGenerator[SearchStep, None], progress: SearchProgress, decoder: RecordDecoder, output: str | None
+    steps: AsyncGenerator[SearchStep], progress: SearchProgress, decoder: RecordDecoder, output: str | None
 ) -> SearchProgress:
     """Print the records of a search as they are found, with a progress bar. Returns the final totals."""
     printer = RecordPrinter(output)

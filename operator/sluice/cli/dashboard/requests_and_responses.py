@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import orjson
 from aiohttp import web
@@ -17,7 +17,6 @@ from sluice.cli.kubernetes import describe_cli_error
 from sluice.kafka.errors import ADVICE, NOT_ACCEPTED, KafkaError
 from sluice.kube.errors import KubeError
 
-Form = TypeVar("Form", bound=BaseModel)
 _LARGEST_EXACT: Final = 2**53 - 1
 EXPLAINED: Final = (BrowseError, KafkaError, KubeError, InvalidSpecError)
 """Errors whose text is for the person."""
@@ -52,7 +51,7 @@ _CODE: Final = re.compile(rf" \(({'|'.join([*ADVICE, NOT_ACCEPTED])})\)")
 _BARE_CODE: Final = re.compile(r"(?<=Kafka returned )[A-Z]+(_[A-Z]+)+")
 
 
-async def read_form(request: web.Request, form: type[Form]) -> Form:
+async def read_form[Form: BaseModel](request: web.Request, form: type[Form]) -> Form:
     """The JSON of a POST, or the query of another request, as a model."""
     try:
         if request.method == "POST":

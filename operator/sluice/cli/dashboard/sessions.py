@@ -6,9 +6,8 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Hashable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
-T = TypeVar("T")
 _SHARED_SECONDS: Final = 30.0
 """Seconds after which new requests read the User's Secret again: it may be renewed, or closed to the person."""
 
@@ -30,7 +29,7 @@ class SharedSessions:
         self._keepers: set[asyncio.Task[None]] = set()
 
     @asynccontextmanager
-    async def borrow(self, key: Hashable, opener: Callable[[], AbstractAsyncContextManager[T]]) -> AsyncIterator[T]:
+    async def borrow[T](self, key: Hashable, opener: Callable[[], AbstractAsyncContextManager[T]]) -> AsyncIterator[T]:
         """The resource of this key. If it can't be opened, the next request tries again."""
         if (loan := self._loans.get(key)) is None:
             loan = self._loans[key] = _Loan()

@@ -138,7 +138,7 @@ class DoctorCollector:
                 )
             except ForbiddenError:
                 self.hidden["Pod/proxy"] = FailedRead("get", "Pod/proxy", meta["namespace"])
-            except (KubeError, FetchError):
+            except KubeError, FetchError:
                 pass
             return {}
 

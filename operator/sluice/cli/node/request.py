@@ -229,6 +229,6 @@ def explain_interruption(advice: str) -> Iterator[None]:
     """Print that Ctrl-C only ends the waiting."""
     try:
         yield
-    except (asyncio.CancelledError, KeyboardInterrupt):
+    except asyncio.CancelledError, KeyboardInterrupt:
         typer.echo(f"interrupted, but the request continues. {advice}", err=True)
         raise

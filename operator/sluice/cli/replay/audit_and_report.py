@@ -91,7 +91,7 @@ def run_audit(
     return 0 if number else 1
 
 
-async def _print(facts: AsyncGenerator[Fact, None], output: str | None) -> int:
+async def _print(facts: AsyncGenerator[Fact], output: str | None) -> int:
     """Print audit entries as they arrive, a table in pages; return their number."""
     number = 0
     page: list[Fact] = []
@@ -316,7 +316,7 @@ def _dump_entry(entry: TimelineEntry) -> dict[str, Any]:
 
 async def _stream_facts(
     identity: AuditIdentity, job: str | None, namespace: str | None, context: str | None
-) -> AsyncGenerator[Fact, None]:
+) -> AsyncGenerator[Fact]:
     try:
         async with (
             _open_session(identity, namespace, context) as session,

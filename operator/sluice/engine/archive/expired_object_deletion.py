@@ -131,7 +131,7 @@ async def _find_oldest_expiry(scan: ArchiveScan) -> datetime | None:
         return None
     try:
         oldest = await catalog.read_commit(int(names[0].removeprefix("commits/")))
-    except (ValueError, DamagedArchiveError, ArchiveKeyError):  # nothing needs it, and the deletion doesn't read it
+    except ValueError, DamagedArchiveError, ArchiveKeyError:  # nothing needs it, and the deletion doesn't read it
         return None
     return read_time(oldest.time_ms + milliseconds(find_keep_in_force(scan.archive))) + EXPIRY_EVERY
 

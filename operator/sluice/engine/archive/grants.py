@@ -121,7 +121,7 @@ class GrantKeeper:
                     body["metadata"]["resourceVersion"] = found["metadata"]["resourceVersion"]
                     try:
                         written = await kube.patch("v1", "Secret", objects.namespace, objects.grant, body)
-                    except (ConflictError, NotFoundError):
+                    except ConflictError, NotFoundError:
                         continue
             if grant.amendments == repository.catalog.amendments.count:
                 version = written["metadata"]["resourceVersion"]

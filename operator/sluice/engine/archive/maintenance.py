@@ -126,7 +126,7 @@ def _find_result(pods: Iterable[Mapping[str, Any]]) -> MaintenanceState | None:
             continue
         try:
             return MaintenanceState(result=json.loads(ended.get("message") or "")["result"])
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             return MaintenanceState(error=f"pod {pod['metadata']['name']} exited without reporting a result")
     return None
 

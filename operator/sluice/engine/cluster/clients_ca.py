@@ -82,7 +82,7 @@ class ClientsIssuer:
         try:
             ends = json.loads(data.get(_PREVIOUS, "{}")).items()
             previous = {authority: datetime.fromisoformat(end).astimezone(UTC) for authority, end in ends}
-        except (ValueError, TypeError, AttributeError):
+        except ValueError, TypeError, AttributeError:
             return None  # as if the Secret were gone: nodes' truststores have the same information
         self.pair = pair
         return Issuer(certificates[0], previous)

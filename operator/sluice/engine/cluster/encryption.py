@@ -86,7 +86,7 @@ async def check_encryption(
     try:
         async with asyncio.timeout(_SECONDS):
             verdicts = await _verdicts(kube, list(pools.values()), await kube.list("v1", _CLAIM, namespace, ours))
-    except (KubeError, TimeoutError):
+    except KubeError, TimeoutError:
         return [], [
             "Sluice couldn't verify storage.encryption during admission: check the cluster's Ready condition for the "
             "result"

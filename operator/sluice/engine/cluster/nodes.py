@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sluice import __version__
 from sluice.api.cluster import MessagingClusterSpec, NodePool
@@ -71,7 +71,6 @@ _OF_SERVICES: Final = frozenset(
 """Fields of a listener that its Services have, or that brokers reload."""
 _OF_ACCESS: Final = frozenset({"user", "clientPeers", "allowExternalAccess"})
 """Fields of a listener that only ACLs, the NetworkPolicy or admission follow."""
-ItemT = TypeVar("ItemT", Listener, NodePool)
 
 
 @dataclass(frozen=True)
@@ -566,6 +565,6 @@ def keep_running_order(cluster: Cluster, objects: ClusterObjects) -> Cluster:
     return replace(cluster, spec=spec.model_copy(update={"listeners": listeners, "node_pools": pools}))
 
 
-def _in_order(items: Sequence[ItemT], names: Iterable[str]) -> list[ItemT]:
+def _in_order[ItemT: (Listener, NodePool)](items: Sequence[ItemT], names: Iterable[str]) -> list[ItemT]:
     places = {name: place for place, name in enumerate(dict.fromkeys(names))}
     return sorted(items, key=lambda item: places.get(item.name, len(places)))

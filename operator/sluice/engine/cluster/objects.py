@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sluice.api.base import FIELD_MANAGER
 from sluice.api.objects import Cluster
@@ -30,7 +30,6 @@ from sluice.plan.cluster.log_recovery import RecoveryProgress
 from sluice.plan.problem import Problem
 from sluice.plan.text import format_count, name_items
 
-ResultT = TypeVar("ResultT")
 KINDS: Final = {
     "StatefulSet": "apps/v1",
     "Pod": "v1",
@@ -206,7 +205,7 @@ class ClusterObjects:
                 problem = Problem(problem.reason, f"node {node}: {problem.message}", problem.waiting)
             self._problems[problem] = None
 
-    async def attempt_step(self, step: Awaitable[ResultT], fallback: ResultT) -> ResultT:
+    async def attempt_step[ResultT](self, step: Awaitable[ResultT], fallback: ResultT) -> ResultT:
         """The result of a step that later steps can do without, or ``fallback`` after a refusal or a Kafka error."""
         with self.attempt():
             try:

@@ -334,7 +334,7 @@ class ClusterReconciler:
             observed = await ensure_nodes(objects, observed)
         except ChangedError:
             raise
-        except (UserError, WaitingError):
+        except UserError, WaitingError:
             with objects.attempt():
                 await protect_existing_nodes(self._context, objects)
             raise

@@ -137,7 +137,7 @@ class ClusterRestores:
         """
         try:
             outcome = await self._take_steps(cluster, observed, has_kafka=has_kafka, assess_readiness=assess_readiness)
-        except (ChangedError, NotLeaderError):
+        except ChangedError, NotLeaderError:
             raise
         except Exception as error:  # noqa: BLE001 - the rest of the cluster's status doesn't depend on this step
             outcome = self._report_failure(cluster, observed, error)

@@ -11,7 +11,7 @@ import ssl
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Final, TypeVar
+from typing import Final
 
 import aiohttp
 
@@ -37,8 +37,8 @@ from sluice.plan.cluster.token_listeners import (
     public_keys,
 )
 from sluice.plan.token_realms import token_listeners
+from sluice.tls_trust import create_client_context, get_system_context
 
-T = TypeVar("T")
 _DISCOVERY: Final = "/.well-known/openid-configuration"
 _FRESH_SECONDS: Final = 30.0
 """Age up to which an answer is reused. A cluster is reconciled every minute, and more often during a restart."""
@@ -161,16 +161,16 @@ class TokenKeys:
                 url = await _fetch_page(session, discovery, lambda answer: keys_url(answer, oidc.issuer))
             return IssuerKeys(oidc.issuer, await _fetch_page(session, url, public_keys))
 
-    async def _tls_context(self, namespace: str, oidc: Oidc) -> ssl.SSLContext | bool:
-        """A TLS context that trusts the CA in ``caSecretRef``. Without that field, True selects aiohttp's default."""
+    async def _tls_context(self, namespace: str, oidc: Oidc) -> ssl.SSLContext:
+        """A TLS context that trusts the CA in ``caSecretRef``. Without that field, it trusts the system's."""
         reference = oidc.ca_secret_ref
         if reference is None:
-            return True
+            return get_system_context()
         pem = decode_secret(await self._context.kube.get("v1", "Secret", namespace, reference.name)).get(reference.key)
         if not pem:
             raise UnusableError(f"Secret {reference.name} is missing, or has no key {reference.key}")
         try:
-            return ssl.create_default_context(cadata=pem)
+            return create_client_context(pem)
         except (ssl.SSLError, ValueError, TypeError) as error:
             raise UnusableError(
                 f"{reference.key} in Secret {reference.name} doesn't contain a PEM certificate"
@@ -182,7 +182,7 @@ def read_token_keys(objects: ClusterObjects) -> Mapping[str, str]:
     return (objects.get("ConfigMap", names.token_keys(objects.cluster.name)) or {}).get("data") or {}
 
 
-async def _fetch_page(session: aiohttp.ClientSession, url: str, read: Callable[[bytes], T]) -> T:
+async def _fetch_page[T](session: aiohttp.ClientSession, url: str, read: Callable[[bytes], T]) -> T:
     try:
         status, answer = await fetch_page(session, url, (), environment=os.environ)
         if status != 200:

@@ -128,7 +128,7 @@ async def check_zones(
     try:
         async with asyncio.timeout(_ADMISSION_SECONDS):
             refusals = await _list_refusals(kube, body["metadata"]["namespace"], body["metadata"]["name"], changed, now)
-    except (KubeError, TimeoutError):
+    except KubeError, TimeoutError:
         return [], [
             "Sluice couldn't compare zones with the existing volumes during admission: check the cluster's Ready "
             "condition for the result"

@@ -170,7 +170,7 @@ class ErasureArchives:
         """The places that `find` lists, and the archives that have taken up the topic since the search."""
         try:
             found, copies = await self.find(target)
-        except (ArchiveError, WaitingError):  # the result mustn't wait: the topic's settings may be lowered
+        except ArchiveError, WaitingError:  # the result mustn't wait: the topic's settings may be lowered
             return [
                 Copy(
                     place=CopyPlace.OTHER,
@@ -524,7 +524,7 @@ async def _search_chunk(repository: ArchiveRepository, chunk: Chunk | DamagedOff
     elif not is_placeholder(chunk):
         try:
             await search_batches(await repository.read_chunk(chunk), [sought], "an archived batch")
-        except (DamagedArchiveError, CorruptBatchError):
+        except DamagedArchiveError, CorruptBatchError:
             sought.search.has_damage = True
 
 

@@ -342,7 +342,7 @@ class ErasureRun:
         state = self._compaction
         try:
             remaining = await self._prove()
-        except (KafkaError, WaitingError):
+        except KafkaError, WaitingError:
             if next_erasure_step(self.erasure.status, self._now, unproved=True) is not ErasureStep.GIVE_UP:
                 raise
             await self._time_out()

@@ -65,7 +65,7 @@ async def _ask_brokers(
         host = names.node_host(cluster.name, cluster.namespace, node)
         try:
             return await supervisors.list_stray_folders(host, settings)
-        except (SupervisorError, KafkaError):
+        except SupervisorError, KafkaError:
             return None
 
     return unknown | dict(zip(brokers, await asyncio.gather(*map(ask, brokers.values())), strict=True))

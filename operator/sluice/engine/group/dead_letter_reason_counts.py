@@ -64,6 +64,6 @@ def _read_reasons(data: bytes, wanted: OffsetRanges, format_: DeadLetterFormat) 
             if not batch.control and wanted.within(batch.base_offset, batch.next_offset):
                 records = (record for record in islice(each_record(batch), _MOST_PASSED) if record.offset in wanted)
                 reasons += [failure_reason(format_, headers_of(record.content)) for record in records]
-    except (CorruptBatchError, IndexError):  # the list of reasons without numbers reports such a record
+    except CorruptBatchError, IndexError:  # the list of reasons without numbers reports such a record
         return [], NO_OFFSETS
     return reasons, rest

@@ -563,5 +563,5 @@ def reasons_in(data: bytes, wanted: OffsetRanges, waiting: OffsetRanges, format_
                 records = deque((one for one in passed if one.offset < end and one.offset in waiting), LATEST_RECORDS)
                 chosen = [record for record in records if record.offset in wanted] or records
                 yield from (failure_reason(format_, headers_of(record.content)) for record in chosen)
-    except (CorruptBatchError, IndexError):
+    except CorruptBatchError, IndexError:
         yield UNREADABLE

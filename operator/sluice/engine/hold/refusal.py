@@ -112,7 +112,7 @@ async def _list_archived_names(context: Context, cluster: Key) -> tuple[set[str]
                     names |= {topic.name for topic in await (await context.archives.open(archive)).catalog.topics()}
                 except ArchiveError as error:
                     has_read_all &= isinstance(error, NoArchiveError)
-    except (WaitingError, TimeoutError, KubeError):
+    except WaitingError, TimeoutError, KubeError:
         has_read_all = False
     return names, has_read_all
 

@@ -29,7 +29,7 @@ from sluice.engine.replay.rewind.steps import (
 )
 from sluice.engine.replay.running import RunningReplays
 from sluice.engine.replay.status import confirm_end, store_report
-from sluice.engine.replay.step import PassT, ReplayJobStep, ReplayPass
+from sluice.engine.replay.step import ReplayJobStep, ReplayPass
 from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -269,7 +269,7 @@ class ReplayJobReconciler:
         await confirm_end(self._context, job)
         return Outcome(requeue_after=left)
 
-    async def _run(self, job: ReplayJob, steps: Sequence[ReplayJobStep[PassT]], current: PassT) -> Outcome:
+    async def _run[PassT](self, job: ReplayJob, steps: Sequence[ReplayJobStep[PassT]], current: PassT) -> Outcome:
         """Run steps and store their reports, until a report ends the reconciliation."""
         outcome = Outcome(requeue_after=0.0)
         for step in steps:

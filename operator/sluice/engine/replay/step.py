@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import TypeAlias, TypeVar
 
 from sluice.api.objects import ReplayJob
 from sluice.engine.replay.clusters import ReplayClusters
@@ -12,9 +11,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.journal.ledger import Ledger, LedgerEntry
 from sluice.plan.replay.status_messages import ReplayReport
 
-PassT = TypeVar("PassT")
-
-ReplayJobStep: TypeAlias = Callable[[ReplayJob, PassT], Awaitable[ReplayReport | None]]
+type ReplayJobStep[PassT] = Callable[[ReplayJob, PassT], Awaitable[ReplayReport | None]]
 """A step gets the job with all reports that were stored so far. If it returns None, the next step runs."""
 
 

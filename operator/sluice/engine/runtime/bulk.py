@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import AnyResource, InvalidSpecError, Key, parse
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context
-
-ResourceT = TypeVar("ResourceT", bound=AnyResource)
-T = TypeVar("T")
-R = TypeVar("R")
 
 SIDE_BY_SIDE: Final = 16
 LIST_FROM: Final = 20
@@ -27,7 +23,7 @@ _PIECE: Final = 1_000
 """Items that `call_in_chunks` handles in one step of the event loop."""
 
 
-async def call_each(
+async def call_each[T, R](
     items: Iterable[T], call: Callable[[T], Awaitable[R]], limit: int = SIDE_BY_SIDE
 ) -> list[R | Exception]:
     """Call ``call`` for each item, ``limit`` at a time. Returns each result or exception, in the order of ``items``.
@@ -50,7 +46,7 @@ async def call_each(
     return await asyncio.gather(*(one(item) for item in items))
 
 
-async def collect_errors(
+async def collect_errors[ResourceT: AnyResource](
     resources: Sequence[ResourceT], call: Callable[[ResourceT], Awaitable[object]]
 ) -> dict[Key, Exception]:
     """Call ``call`` for the objects concurrently, and return the exceptions by object key."""
@@ -129,7 +125,7 @@ def lane_of(cluster: Key, body: Mapping[str, Any] | None) -> str:
     return f"{cluster}, leaving" if leaving else str(cluster)
 
 
-def call_in_chunks(items: Sequence[T], act: Callable[[T], None]) -> None:
+def call_in_chunks[T](items: Sequence[T], act: Callable[[T], None]) -> None:
     """Call ``act`` for each item: the first ones now, and the rest in later steps of the event loop."""
     for item in items[:_PIECE]:
         act(item)

@@ -10,7 +10,7 @@ from typing import Final
 
 from sluice.api.objects import KINDS, AnyResource, Key
 from sluice.api.reasons import Reason
-from sluice.engine.runtime.bulk import ResourceT, call_each, collect_errors
+from sluice.engine.runtime.bulk import call_each, collect_errors
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, WaitingError
 from sluice.engine.runtime.finalizers import (
     DueCleanup,
@@ -35,7 +35,7 @@ LAST_TRY_SECONDS: Final = 10.0
 """Longest time that a namespace's deletion waits for a Kafka that runs elsewhere and may be gone permanently."""
 
 
-async def finalize_resources(
+async def finalize_resources[ResourceT: AnyResource](
     context: Context,
     cluster: Key,
     resources: Sequence[ResourceT],
@@ -83,7 +83,7 @@ async def finalize_resources(
     return {key: _retry_soon(error) for key, error in errors.items()}
 
 
-async def _find_duties(
+async def _find_duties[ResourceT: AnyResource](
     context: Context, cluster: Key, resources: Sequence[ResourceT]
 ) -> tuple[dict[Key, DueCleanup], Errors]:
     """The cleanup that each object owes, which depends on its namespace, and the errors where that isn't known."""
@@ -127,7 +127,9 @@ def _wait_for_writable_cluster(cluster: Key, key: Key) -> WaitingError:
     )
 
 
-def _warn_of_leftovers(context: Context, cluster: Key, resource: ResourceT, *, read_only: bool) -> None:
+def _warn_of_leftovers[ResourceT: AnyResource](
+    context: Context, cluster: Key, resource: ResourceT, *, read_only: bool
+) -> None:
     """Publish a Warning Event that the deleted object's state stays in Kafka, and why."""
     undo = describe_manual_undo(resource)
     if undo is not None:
@@ -155,7 +157,9 @@ def _warn_of_leftovers(context: Context, cluster: Key, resource: ResourceT, *, r
     context.events.publish(resource, "Warning", KINDS[resource.key.kind].kept_event, message)
 
 
-async def _run_undo(resources: list[ResourceT], undo: Callable[[list[ResourceT]], Awaitable[Errors]]) -> Errors:
+async def _run_undo[ResourceT: AnyResource](
+    resources: list[ResourceT], undo: Callable[[list[ResourceT]], Awaitable[Errors]]
+) -> Errors:
     """Run ``undo``, and return the errors by object."""
     if not resources:
         return {}
@@ -167,7 +171,7 @@ async def _run_undo(resources: list[ResourceT], undo: Callable[[list[ResourceT]]
         return {resource.key: error for resource in resources}
 
 
-async def try_last_cleanup(
+async def try_last_cleanup[ResourceT: AnyResource](
     resources: list[ResourceT], undo: Callable[[list[ResourceT]], Awaitable[Errors]], *, hurried: bool = True
 ) -> Errors:
     """Try once to clean up in Kafka after objects whose namespace is being deleted; ``hurried`` sets a time limit.

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable, Collection, Mapping
 from contextlib import aclosing
 from dataclasses import dataclass, replace
-from typing import Final, TypeVar
+from typing import Final
 
 from sluice.api.objects import Key, ReplayJob, parse, with_source_topic
 from sluice.api.replay import ENDED, ReplayJobSpec
@@ -26,7 +26,6 @@ from sluice.plan.replay.progress import CommittedPosition
 
 _LARGE_PLAN: Final = 500
 """Number of partitions above which a plan is processed in a thread."""
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -48,7 +47,7 @@ class EarlierRun:
         return has_stopped or not self.committed
 
 
-async def compute_on_plan(plan: ReplayPlan, call: Callable[..., T], *args: object) -> T:
+async def compute_on_plan[T](plan: ReplayPlan, call: Callable[..., T], *args: object) -> T:
     """Call a function that processes ``plan``: in a thread if the plan is large, otherwise directly."""
     return await asyncio.to_thread(call, *args) if len(plan.partitions) > _LARGE_PLAN else call(*args)
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Generic
+from typing import Any
 
-from sluice.api.objects import Cluster, InvalidSpecError, Key, key_of
+from sluice.api.objects import AnyResource, Cluster, InvalidSpecError, Key, key_of
 from sluice.api.reasons import Reason
-from sluice.engine.runtime.bulk import ResourceT, cluster_key_of, lane_of
+from sluice.engine.runtime.bulk import cluster_key_of, lane_of
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.reconciler import Context, Results
@@ -17,7 +17,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.ownership import describe_name_conflict, find_owners, name_in_kafka
 
 
-class DueObjects(Generic[ResourceT]):
+class DueObjects[ResourceT: AnyResource]:
     """The objects of one reconciliation, grouped by what has to be done for them.
 
     Attributes:
@@ -56,7 +56,7 @@ class DueObjects(Generic[ResourceT]):
 
 
 @dataclass
-class ClusterScan(Scan[ResourceT]):
+class ClusterScan[ResourceT: AnyResource](Scan[ResourceT]):
     """One reconciliation of a batch of objects that refer to the same MessagingCluster.
 
     Attributes:
@@ -91,7 +91,7 @@ async def connect_to_cluster(scan: ClusterScan[Any], *, allow_standby: bool = Fa
     return {}
 
 
-def find_name_conflicts(
+def find_name_conflicts[ResourceT: AnyResource](
     scan: ClusterScan[ResourceT], name_of: Callable[[ResourceT], str], claimants: Iterable[Mapping[str, Any]]
 ) -> Results:
     """Errors of the objects whose name in Kafka belongs to another of ``claimants``, the bodies that claim it."""

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Final, Generic
+from typing import Any, Final
 
 from sluice.api.objects import AnyResource, Cluster, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.bulk import ResourceT, call_each, cluster_key_of, get_readable, get_readable_parts
+from sluice.engine.runtime.bulk import call_each, cluster_key_of, get_readable, get_readable_parts
 from sluice.engine.runtime.deletion_grace import is_in_grace
 from sluice.engine.runtime.errors import ChangedError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
@@ -27,7 +27,7 @@ _ABOUT_THE_OBJECT: Final = ("conditions", "observedGeneration")
 
 
 @dataclass(frozen=True)
-class Rename(Generic[ResourceT]):
+class Rename[ResourceT: AnyResource]:
     """An object and its successor. ``is_taken_over``: the old object is deleted, and the new one has its status."""
 
     old: ResourceT
@@ -96,7 +96,7 @@ def list_other_names(context: Context, key: Key) -> list[Key]:
     return [*successors, *predecessors]
 
 
-def follow_rename(context: Context, resource: ResourceT) -> ResourceT:
+def follow_rename[ResourceT: AnyResource](context: Context, resource: ResourceT) -> ResourceT:
     """The object that is in charge of this object's group or user: the old one until the new one has taken over."""
     renames = list_renames(context, resource.key)
     for rename in renames:

@@ -20,12 +20,12 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final
 
 from sluice.api.base import Condition, ConditionType
 from sluice.api.objects import AnyResource, Key
 from sluice.api.reasons import Reason
-from sluice.engine.runtime.bulk import ResourceT, call_each, get_readable
+from sluice.engine.runtime.bulk import call_each, get_readable
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.loop import explain_error, log_failure
@@ -62,7 +62,7 @@ Reports = Mapping[Key, StepReport | Outcome | Exception | None]
 
 
 @dataclass
-class Scan(Generic[ResourceT]):
+class Scan[ResourceT: AnyResource]:
     """One reconciliation of a batch of objects by a list of steps. Subclasses add the data that steps share.
 
     Attributes:
@@ -73,9 +73,6 @@ class Scan(Generic[ResourceT]):
     context: Context
     resources: Sequence[ResourceT]
     reports: dict[Key, list[StepReport]] = field(default_factory=dict, init=False)
-
-
-ScanT = TypeVar("ScanT", bound=Scan[Any])
 
 
 class DepartureReason(Enum):
@@ -91,7 +88,7 @@ class DepartureReason(Enum):
     """Its name belongs to another object or tenant, or the cluster is missing or doesn't allow the namespace."""
 
 
-class ReportingStep(ABC, Generic[ResourceT, ScanT]):
+class ReportingStep[ResourceT: AnyResource, ScanT: Scan[Any]](ABC):
     """One subject of a kind that no other step depends on, such as a group's lag objective.
 
     A step that leaves something outside of Kubernetes calls `finalizers.add_finalizer` first. The reconciler removes
@@ -114,7 +111,7 @@ class ReportingStep(ABC, Generic[ResourceT, ScanT]):
         The scan is a copy that has only objects that the step wants, and at least one.
         """
 
-    async def leave(self, key: Key, resource: ResourceT | None, why: DepartureReason, /) -> None:
+    async def leave(self, key: Key, resource: ResourceT | None, why: DepartureReason, /) -> None:  # noqa: B027
         """Clean up after an object that is deleted, paused or refused; ``resource`` is None if it is gone.
 
         It is called for every object, wanted or not, and maybe repeatedly. After an error it is called again.
@@ -125,10 +122,10 @@ class ReportingStep(ABC, Generic[ResourceT, ScanT]):
         return []
 
 
-AnyStep: TypeAlias = ReportingStep[Any, ScanT] | Callable[[ScanT], Awaitable[Reports | None]]
+type AnyStep[ScanT: Scan[Any]] = ReportingStep[Any, ScanT] | Callable[[ScanT], Awaitable[Reports | None]]
 
 
-def for_each(
+def for_each[ResourceT: AnyResource, ScanT: Scan[Any]](
     call: Callable[[ScanT, ResourceT], Awaitable[StepReport | Outcome | Exception | None]],
 ) -> Callable[[ScanT], Awaitable[Reports]]:
     """A step that calls a function for all objects side by side. An error ends the pass for its object alone."""
@@ -140,7 +137,7 @@ def for_each(
     return step
 
 
-async def run_steps(steps: Sequence[AnyStep[ScanT]], scan: ScanT) -> Results:
+async def run_steps[ScanT: Scan[Any]](steps: Sequence[AnyStep[ScanT]], scan: ScanT) -> Results:
     """Run steps in order, as long as objects are left. Returns the results of those whose pass a step has ended.
 
     Raises:
@@ -161,7 +158,7 @@ async def run_steps(steps: Sequence[AnyStep[ScanT]], scan: ScanT) -> Results:
     return ended
 
 
-async def notify_leaving(
+async def notify_leaving[ScanT: Scan[Any]](
     steps: Sequence[AnyStep[ScanT]], key: Key, resource: AnyResource | None, why: DepartureReason
 ) -> None:
     """Call `ReportingStep.leave` of every step for a deleted, paused or refused object, then raise the first error."""
@@ -171,7 +168,7 @@ async def notify_leaving(
             raise error
 
 
-def list_unknown_conditions(
+def list_unknown_conditions[ScanT: Scan[Any]](
     steps: Sequence[AnyStep[ScanT]], resource: AnyResource, reason: Reason, why: str
 ) -> list[Condition]:
     """The conditions that the steps set to ``Unknown`` when an object's reconciliation has failed."""
@@ -179,7 +176,7 @@ def list_unknown_conditions(
     return [condition for step in reporting for condition in step.list_unknown_conditions(resource, reason, why)]
 
 
-async def _run_isolated(step: ReportingStep[Any, ScanT], scan: ScanT) -> Reports:
+async def _run_isolated[ScanT: Scan[Any]](step: ReportingStep[Any, ScanT], scan: ScanT) -> Reports:
     """Run a reporting step for the objects that it applies to, and turn its failures into reports with a condition.
 
     The step gets a copy of the scan with only those objects. Only `NotLeaderError` is raised.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from sluice.api.objects import Cluster, Key, Resource, clusters_of
+from sluice.api.objects import AnyResource, Cluster, Key, Resource, clusters_of
 from sluice.api.reasons import Reason
-from sluice.engine.runtime.bulk import ResourceT, get_readable
+from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.ownership import allows_namespace
@@ -33,7 +33,7 @@ def find_tenant_error(context: Context, resource: Resource[Any, Any], meanwhile:
     return None
 
 
-def split_by_tenant_rules(
+def split_by_tenant_rules[ResourceT: AnyResource](
     cluster: Cluster, resources: Sequence[ResourceT], meanwhile: str
 ) -> tuple[list[ResourceT], dict[Key, UserError]]:
     """Split a cluster's objects into those within their tenant's names, and errors that end with ``meanwhile``."""

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from sluice.archive.errors import BucketUnreachableError, NameTakenError
 from sluice.engine.restore.step import RestorePass
@@ -20,7 +20,6 @@ from sluice.plan.times import describe_duration
 
 logger = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 SHORT_PATIENCE: Final = timedelta(seconds=15)
 """The limit for a few requests, such as those that open the archive. A lost region often doesn't respond at all."""
@@ -36,14 +35,14 @@ class FailedAttempt:
     why: str
 
 
-async def attempt(
+async def attempt[T](
     current: RestorePass, work: Callable[[], Awaitable[T]], patience: timedelta = _PATIENCE
 ) -> T | FailedAttempt:
     """Run a step within a time limit, and return its result or the cause of its failure, which the caller reports."""
     try:
         async with asyncio.timeout(patience.total_seconds()):
             return await work()
-    except (ChangedError, NotLeaderError):
+    except ChangedError, NotLeaderError:
         raise
     except TimeoutError:
         return FailedAttempt(f"a request got no response within {describe_duration(patience)}")
@@ -54,14 +53,14 @@ async def attempt(
         return FailedAttempt(explain_error(error)[1].rstrip("."))
 
 
-async def attempt_repeatedly(current: RestorePass, work: Callable[[], Awaitable[T]]) -> T | FailedAttempt:
+async def attempt_repeatedly[T](current: RestorePass, work: Callable[[], Awaitable[T]]) -> T | FailedAttempt:
     """As `attempt`, for a step that gets no second chance, so that it is repeated after a passing error."""
 
     async def repeat() -> T:
         for _ in range(_TRIES - 1):
             try:
                 return await work()
-            except (BucketUnreachableError, KafkaUnreachableError, NameTakenError):
+            except BucketUnreachableError, KafkaUnreachableError, NameTakenError:
                 await asyncio.sleep(_PAUSE_SECONDS)
         return await work()
 

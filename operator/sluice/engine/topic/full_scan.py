@@ -11,7 +11,7 @@ from collections.abc import Callable
 from contextlib import aclosing
 from datetime import datetime
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sluice.api.archive import VERIFY_ANNOTATION
 from sluice.api.choices import Framing
@@ -33,7 +33,6 @@ from sluice.plan.topic.full_scan import is_pass_due, reads_archives, sum_up_pass
 from sluice.plan.topic.partitioners import choose_baseline
 
 logger = logging.getLogger(__name__)
-T = TypeVar("T")
 
 _AT_ONCE: Final = 2
 _FETCH_BYTES: Final = 1024 * 1024
@@ -92,7 +91,7 @@ class TopicPass:
                 for number, archive in enumerate(searched):
                     await self._read_archive(archive, 50 + 50 * number // len(searched), 50 // len(searched))
                 archives = [archive.name for archive in searched] if reads_archives(spec) else None
-            except (NotLeaderError, _AbandonedError):
+            except NotLeaderError, _AbandonedError:
                 return None
             except (KafkaError, WaitingError) as error:
                 self._unread.append(error.message)
@@ -141,7 +140,7 @@ class TopicPass:
             self._check_wanted()
             try:
                 following = await self._read_batches(place, position, end, topics)
-            except (KafkaUnreachableError, WaitingError):
+            except KafkaUnreachableError, WaitingError:
                 self._failures += 1
                 if self._failures > _RETRIES:
                     raise
@@ -209,7 +208,7 @@ class TopicPass:
         except (ArchiveError, CorruptBatchError) as error:
             self._unread.append(f"{archive.key}: {error}")
 
-    async def _count(self, count: Callable[[], T]) -> T:
+    async def _count[T](self, count: Callable[[], T]) -> T:
         """Count in a thread, and then rest for as long, so that reconcilers keep their share of the processor."""
         loop = asyncio.get_running_loop()
         began = loop.time()

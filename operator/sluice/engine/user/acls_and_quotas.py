@@ -7,7 +7,6 @@ import logging
 from collections.abc import Awaitable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import TypeVar
 
 from sluice.api.capabilities import Capability
 from sluice.api.objects import Cluster, Key, User
@@ -49,8 +48,6 @@ from sluice.plan.user.scram import PLACEHOLDER_ITERATIONS, SCRAM, has_own_mark, 
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl, subjects_in, subjects_principal
 
 logger = logging.getLogger(__name__)
-
-T = TypeVar("T")
 
 
 async def observe_users(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) -> dict[Key, ObservedUser]:
@@ -122,7 +119,7 @@ async def _add_rotated_principals(
     return observed
 
 
-async def _unless_refused(reading: Awaitable[dict[str, T]]) -> tuple[dict[str, T], str | None]:
+async def _unless_refused[T](reading: Awaitable[dict[str, T]]) -> tuple[dict[str, T], str | None]:
     """Await a read. Returns its answer and None, or an empty answer and the text of Kafka's refusal."""
     try:
         return await reading, None

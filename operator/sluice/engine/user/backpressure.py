@@ -241,7 +241,7 @@ async def end_last_backpressure(context: Context, user: User) -> None:
             async with asyncio.timeout(LAST_TRY_SECONDS):
                 await restore_quota(*await context.clusters.connect_for_cleanup(key, allow_standby=True), user)
                 return
-        except (KafkaError, WaitingError, TimeoutError):
+        except KafkaError, WaitingError, TimeoutError:
             why = f"{key} was deleted, and Sluice's last attempt to remove the limit failed"
     message = describe_leftover_quota(user, slowed, why)
     logger.warning("%s: %s", user.key, message)

@@ -6,7 +6,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Collection
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from sluice.api.objects import User
 from sluice.kafka.admin.client import KafkaAdmin
@@ -23,7 +23,6 @@ ACL_SECONDS: Final = 10.0
 """Longest wait for a new ACL to reach all brokers."""
 _PAUSE: Final = 0.05
 
-T = TypeVar("T")
 ANSWER_SECONDS: Final = 3.0
 """Time that a broker has for an answer."""
 
@@ -130,7 +129,7 @@ class LoginBrokers:
     async def _read_uses(self, asked: str, node: int) -> dict[str, LoginUse]:
         return uses_in(await self._admin.describe_acls(asked, node=node))
 
-    async def _ask(self, broker: Broker, question: Callable[[int], Awaitable[T]]) -> T | None:
+    async def _ask[T](self, broker: Broker, question: Callable[[int], Awaitable[T]]) -> T | None:
         if broker.fenced or broker.id in self._late:
             return None
         try:

@@ -181,7 +181,7 @@ class UserReconciler:
             return (await run_steps(self._own_steps(), work))[user.key]
         except ChangedError:
             raise
-        except (KubeError, UserError, WaitingError):
+        except KubeError, UserError, WaitingError:
             await remove_dropped_acls(scan, user)
             raise
 

@@ -63,7 +63,7 @@ async def read_own_password(work: UserWork) -> None:
         return
     try:
         work.secret = replace(work.secret, own_password=await _accept_password(work, source))
-    except (UserError, WaitingError):
+    except UserError, WaitingError:
         if work.ours and not is_read_only(work.scan.cluster):
             await _take_unlisted_acls(work)
         raise

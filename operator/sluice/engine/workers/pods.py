@@ -197,7 +197,7 @@ class WorkerPods:
             patch = {"metadata": {"uid": meta["uid"]}, "status": lost_pod_status(pod, now)}
             await kube.patch("v1", "Pod", key.namespace, meta["name"], patch, subresource="status")
             await kube.delete("v1", "Pod", key.namespace, meta["name"], uid=meta["uid"], grace=0)
-        except (NotFoundError, ConflictError):
+        except NotFoundError, ConflictError:
             return
         except ForbiddenError as error:
             logger.warning("%s: can't replace worker %s on lost node %s: %s", key, meta["name"], machine, error)

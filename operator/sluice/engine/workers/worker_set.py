@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import KW_ONLY, dataclass
-from typing import Literal, TypeVar
+from typing import Literal
 
 from sluice.api.base import ClusterReference
 from sluice.api.objects import AnyResource
@@ -16,8 +16,6 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, name_cluster_in_errors
 from sluice.manifests.workers import WorkerObjects, WorkerProgram
 from sluice.plan.workers.logins import WatchedGroup, make_run_name
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -131,7 +129,9 @@ def epoch_of_digest(digest: str) -> int:
     return int(digest[:7], 16)
 
 
-async def run_on_clusters(clusters: Sequence[WorkerCluster], act: Callable[[WorkerCluster], Awaitable[T]]) -> list[T]:
+async def run_on_clusters[T](
+    clusters: Sequence[WorkerCluster], act: Callable[[WorkerCluster], Awaitable[T]]
+) -> list[T]:
     """Results of ``act`` on the source and target cluster, run concurrently so that neither delays the other.
 
     Raises:

@@ -164,7 +164,7 @@ class SecurityAdmin(RequestChannel):
             try:
                 async with asyncio.timeout(PROPAGATION_SECONDS):
                     answers = await asyncio.gather(*(self.describe_acls(principal, node=node) for node in nodes))
-            except (TimeoutError, KafkaUnreachableError):
+            except TimeoutError, KafkaUnreachableError:
                 await self.refresh_brokers()  # one that has died isn't asked the next time
                 return f"a broker didn't respond when Sluice checked whether it has the current ACLs of {principal}"
             if others := [node for node, acls in zip(nodes, answers, strict=True) if acls != answers[0]]:

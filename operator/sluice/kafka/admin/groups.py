@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from kafka.protocol.admin import DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest
 from kafka.protocol.consumer import OffsetFetchRequest
@@ -50,7 +50,6 @@ NO_OFFSET: Final = -1
 NEW_TYPES: Final = (CONSUMER, SHARE, STREAMS)
 """Types of groups that DescribeGroups doesn't know: KIP-848, KIP-932, KIP-1071."""
 
-T = TypeVar("T")
 Positions = dict[TopicPartition, OffsetAndMetadata]
 _OF_ANOTHER_PROTOCOL: Final = ("GROUP_ID_NOT_FOUND", "UNSUPPORTED_VERSION")
 """Kafka's answers for a group that doesn't exist, or needs another request, or whose protocol is switched off."""
@@ -188,7 +187,7 @@ class GroupAdmin(TopicAdmin):
         """Committed offsets of each group with their metadata and leader epochs, or the group's own error."""
         return await self._each_commit(groups, _position, require_stable=require_stable)
 
-    async def _each_commit(
+    async def _each_commit[T](
         self, groups: Mapping[str, Sequence[TopicPartition] | None], read: Callable[[Any], T], *, require_stable: bool
     ) -> ResultsByKey[str, dict[TopicPartition, T]]:
         """The commits of each group; ``read`` takes what is wanted from a partition in Kafka's answer."""
@@ -252,7 +251,7 @@ class GroupAdmin(TopicAdmin):
 
         (await self._at_coordinators([group], commit)).all()
 
-    async def _at_coordinators(
+    async def _at_coordinators[T](
         self, groups: Sequence[str], call: Callable[[int, Sequence[str]], Awaitable[ResultsByKey[str, T]]]
     ) -> ResultsByKey[str, T]:
         """Run ``call`` with each coordinator's id and its groups, concurrently, and combine the results.
@@ -273,7 +272,7 @@ class GroupAdmin(TopicAdmin):
             answers.add(await self._ask_coordinators(again, call))
         return answers
 
-    async def _ask_coordinators(
+    async def _ask_coordinators[T](
         self, groups: Sequence[str], call: Callable[[int, Sequence[str]], Awaitable[ResultsByKey[str, T]]]
     ) -> ResultsByKey[str, T]:
         coordinators = await self.each_coordinator(groups)
@@ -402,7 +401,7 @@ class GroupAdmin(TopicAdmin):
         (await self._at_coordinators([group], alter)).all()
 
 
-def _commits(group: Any, name: str, read: Callable[[Any], T]) -> dict[TopicPartition, T]:
+def _commits[T](group: Any, name: str, read: Callable[[Any], T]) -> dict[TopicPartition, T]:
     """Apply ``read`` to each committed offset in a group's OffsetFetch response. Skip a missing group or topic."""
     if group.error_code and code_name(group.error_code) == "GROUP_ID_NOT_FOUND":
         return {}
@@ -489,7 +488,7 @@ def parse_assignment(assignment: bytes | None) -> tuple[TopicPartition, ...]:
     try:
         decoded = ConsumerProtocolAssignment.decode(_FIRST_VERSION + bytes(assignment[2:]))
         return tuple(shared_partition(topic, number) for topic, number in decoded.partitions() if topic)
-    except (ValueError, TypeError, IndexError, struct.error):
+    except ValueError, TypeError, IndexError, struct.error:
         return ()
 
 

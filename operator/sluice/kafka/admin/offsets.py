@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property, partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from kafka.protocol.admin import DeleteRecordsRequest
 from kafka.protocol.consumer import FetchRequest, ListOffsetsRequest
@@ -49,7 +49,6 @@ BATCHES_AT_ONCE: Final = 32
 MARKS_PASSED: Final = 10
 """Most transaction markers that are skipped in search of the next record."""
 Topics = Mapping[str, TopicDescription]
-Read = TypeVar("Read")
 _REMOTE_WAIT_MS: Final = 2000
 """For batches that are known to exist: a broker with tiered storage may have to fetch them first, and gives up then."""
 
@@ -214,7 +213,7 @@ class OffsetAdmin(TopicAdmin):
 
         return list(await asyncio.gather(*(ask(*at) for at in places)))
 
-    async def read_at(
+    async def read_at[Read](
         self,
         places: Sequence[tuple[TopicPartition, int]],
         read: Callable[[tuple[TopicPartition, int], bytes | None], Read],

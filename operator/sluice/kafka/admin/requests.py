@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from kafka import errors as client_errors
 from kafka.protocol.admin import DescribeQuorumRequest
@@ -56,8 +56,6 @@ NAMES_PER_REQUEST: Final = 1_000
 RECORDS_PER_REQUEST: Final = 9_000
 """Metadata records that one request may cause: Kafka refuses it as a whole above 10,000, as a breach of a policy."""
 NOT_CONTROLLER: Final = 41
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -113,13 +111,13 @@ class _Decoder:
         return RawResponse(data.read())
 
 
-def chunks(items: Sequence[T], size: int = NAMES_PER_REQUEST) -> Iterator[Sequence[T]]:
+def chunks[T](items: Sequence[T], size: int = NAMES_PER_REQUEST) -> Iterator[Sequence[T]]:
     """``items`` in pieces of at most ``size``."""
     for start in range(0, len(items), size):
         yield items[start : start + size]
 
 
-def batch_by_weight(items: Iterable[T], records: Callable[[T], int]) -> Iterator[list[T]]:
+def batch_by_weight[T](items: Iterable[T], records: Callable[[T], int]) -> Iterator[list[T]]:
     """``items`` in batches, each for one request; ``records`` says how many metadata records an item causes.
 
     An item that is too large for any request is in a batch of its own: Kafka refuses it alone.

@@ -12,13 +12,11 @@ import zlib
 from collections.abc import Callable
 from mmap import MADV_DONTNEED, MAP_ANONYMOUS, MAP_PRIVATE, mmap
 from types import ModuleType
-from typing import Final, TypeVar
+from typing import Final
 
 import cramjam
 
 from sluice.kafka.record_errors import CorruptBatchError, OversizeError
-
-Found = TypeVar("Found")
 
 MOST_UNPACKED: Final = 64 * 1024 * 1024
 """Most bytes that are decompressed at a time: 64 times the brokers' default limit for a batch. A worker then needs
@@ -74,7 +72,7 @@ def decompress(codec: int, data: memoryview, most: int = MOST_UNPACKED) -> bytes
     raise CorruptBatchError(f"compression codec {codec} isn't supported by this release of Sluice")
 
 
-def inspect_decompressed(codec: int, data: memoryview, read: Callable[[bytes | memoryview], Found]) -> Found:
+def inspect_decompressed[Found](codec: int, data: memoryview, read: Callable[[bytes | memoryview], Found]) -> Found:
     """Call ``read`` on a batch's decompressed records, which it must not keep. Raises as `decompress`."""
     if codec not in _INTO_ROOM:
         return read(decompress(codec, data))

@@ -35,7 +35,7 @@ def hash_for_partitions(columns: RecordColumns, asked: Ints, partitioner: Partit
         case Partitioner.MURMUR2:
             return hash_keys(columns, asked).astype(np.int64) & 0x7FFFFFFF
         case Partitioner.CRC32:
-            keys = map(columns.data.__getitem__, map(slice, begins.tolist(), (begins + sizes).tolist()))
+            keys = map(columns.data.__getitem__, map(slice, begins.tolist(), (begins + sizes).tolist(), strict=True))
             return np.fromiter(map(zlib.crc32, keys), np.int64, len(asked))
         case Partitioner.FNV1A:  # the absolute value, where Java masks the sign
             return np.abs(_fnv1a(columns.data, begins, sizes).view(np.int32).astype(np.int64))

@@ -97,7 +97,7 @@ def _group(data: bytes, ranges: ByteRanges, indexed: bool) -> list[tuple[Frame |
         labels[same] = label_of.setdefault((frame, size), len(label_of))
     # The remaining ranges are parsed one by one.
     rest = np.flatnonzero(labels < 0)
-    others = map(parse, begins[rest].tolist(), ends[rest].tolist())
+    others = map(parse, begins[rest].tolist(), ends[rest].tolist(), strict=True)
     labels[rest] = [label_of.setdefault(found, len(label_of)) for found in others]
     # Sort the indexes by label, and cut them into one array for each label.
     by_label = np.split(np.argsort(labels, kind="stable"), np.cumsum(np.bincount(labels)))

@@ -6,7 +6,7 @@ import asyncio
 import uuid
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from kafka.protocol.consumer.offsets import ListOffsetsRequest
 
@@ -33,7 +33,6 @@ EARLIEST: Final = -2
 LATEST: Final = -1
 _SAMPLES_AT_ONCE: Final = 16
 _SAMPLE_WAIT_MS: Final = 2000
-_Result = TypeVar("_Result")
 
 
 @dataclass
@@ -83,7 +82,7 @@ async def fetch_partitions(
 
 async def read_range(
     cluster: BrokerConnections, broker: int, left: OffsetRange, size: int, wait_ms: int
-) -> AsyncGenerator[list[FetchedPartition], None]:
+) -> AsyncGenerator[list[FetchedPartition]]:
     """Fetch the offsets that are ``left`` from a broker, and yield each response's list of at most one partition.
 
     The caller must advance ``left.position`` past the batches that it has used, and decides how long to accept empty
@@ -179,15 +178,15 @@ class BatchSampler:
     def __init__(self, brokers: BrokerConnections) -> None:
         self._brokers, self._fetching = brokers, asyncio.Semaphore(_SAMPLES_AT_ONCE)
 
-    async def read_at(
+    async def read_at[Result](
         self,
         places: Sequence[tuple[TopicPartition, int]],
-        read: Callable[[tuple[TopicPartition, int], bytes | None], _Result],
+        read: Callable[[tuple[TopicPartition, int], bytes | None], Result],
         size: int = 1,
-    ) -> list[_Result]:
+    ) -> list[Result]:
         """Results of ``read`` on ``size`` bytes, or one batch, from each offset on. It gets None for no batch."""
 
-        async def ask(place: TopicPartition, offset: int) -> _Result:
+        async def ask(place: TopicPartition, offset: int) -> Result:
             wanted = [(kafka_uuid(self._brokers.ids[place.topic]), [WantedPartition(place.partition, offset, size)])]
             parts: list[FetchedPartition] = []
             async with self._fetching:

@@ -310,7 +310,7 @@ class FetchLayout:
         """``body`` begins with the tags of the response's header, which aren't counted in ``piped``."""
         try:
             yield from self._steps(FieldReader(body))
-        except (struct.error, IndexError, ValueError):
+        except struct.error, IndexError, ValueError:
             return  # who reads the whole of it says what is wrong
 
     def _steps(self, reader: FieldReader) -> Steps:

@@ -11,18 +11,16 @@ offset. The writer drops such a point.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from sluice.plan.streams_applications import list_possible_owners
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
-
-P = TypeVar("P")
 
 MOST_DROPPED_POINTS: Final = 5
 """After so many in a row, points are kept with gaps until one is whole, so that one application can't stop them all."""
 
 
-def find_owner_offset(groups: Mapping[str, Mapping[P, int]], topic: str, place: P) -> int:
+def find_owner_offset[P](groups: Mapping[str, Mapping[P, int]], topic: str, place: P) -> int:
     """The offset below which a repartition topic's own group has processed the partition ``place``, or else 0."""
     committed = (groups.get(owner, {}) for owner in list_possible_owners(topic))
     return min((offsets[place] for offsets in committed if place in offsets), default=0)

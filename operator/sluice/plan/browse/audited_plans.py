@@ -34,7 +34,7 @@ def describe_audited_plan(entry: Entry) -> list[PlanFact]:
     """The facts of the plan that an entry records; empty for entries that record no plan."""
     try:
         return list(_describe_entry(entry))
-    except (LookupError, TypeError, ValueError):  # a later release, or somebody else, has written the entry
+    except LookupError, TypeError, ValueError:  # a later release, or somebody else, has written the entry
         return [_UNREADABLE]
 
 

@@ -40,7 +40,7 @@ def describe_unfinished(text: str) -> str | None:
                 "the JSON document continues on the next line, but each line becomes a separate record: put each "
                 "document into one line, as jq -c . does (jq -c '.[]' for the items of a list)"
             )
-    except (ValueError, RecursionError):  # a number or a nesting beyond Python's limits shows no slip
+    except ValueError, RecursionError:  # a number or a nesting beyond Python's limits shows no slip
         return None
     return None
 

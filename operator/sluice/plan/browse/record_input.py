@@ -329,7 +329,7 @@ def _read_part(fields: dict[str, Any], name: str) -> bytes | str | None:
             return b64decode(fields[f"{name}Base64"], validate=True)
         if data is None or form == DataForm.HEX:
             return None if data is None else bytes.fromhex(data)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ValueError(f"the {name} isn't valid {'Base64' if f'{name}Base64' in fields else 'hex'}") from None
     if isinstance(data, str) and form in (None, DataForm.TEXT, DataForm.NULL):
         return data

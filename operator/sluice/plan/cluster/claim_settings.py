@@ -142,5 +142,5 @@ def _read_record(claim: Mapping[str, Any]) -> dict[str, list[str]]:
     try:
         record = json.loads(claim["metadata"]["annotations"][labels.SPEC_KEYS_ANNOTATION])
         return {part: [str(key) for key in record.get(part, ())] for part in _PARTS}
-    except (KeyError, ValueError, TypeError, AttributeError):
+    except KeyError, ValueError, TypeError, AttributeError:
         return {}  # without a readable record, no key is removed

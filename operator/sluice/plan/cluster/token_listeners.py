@@ -170,7 +170,7 @@ def _remedy(listener: Listener) -> str:
 def _object(answer: bytes | str) -> Mapping[str, Any]:
     try:
         read = json.loads(answer)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         read = None
     if not isinstance(read, dict):
         raise UnusableError("the response isn't a JSON object")

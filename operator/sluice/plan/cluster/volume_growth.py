@@ -294,7 +294,7 @@ def _follow_expansion(volume: GrowingVolume, plan: GrowthPlan, now: datetime, *,
 def _is_step_recent(claim: Mapping[str, Any], now: datetime) -> bool:
     try:
         return now - datetime.fromisoformat(claim["metadata"]["annotations"][labels.GROWN_AT_ANNOTATION]) < _PATIENCE
-    except (KeyError, ValueError, TypeError):
+    except KeyError, ValueError, TypeError:
         return False
 
 

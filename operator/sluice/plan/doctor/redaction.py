@@ -223,7 +223,7 @@ def _list_secret_texts(secret: Mapping[str, Any]) -> Iterator[str]:
             continue
         try:
             text = base64.b64decode(encoded).decode()
-        except (binascii.Error, ValueError):
+        except binascii.Error, ValueError:
             yield encoded
             continue
         yield encoded

@@ -9,14 +9,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping
-from typing import TypeVar
 
 from sluice.api.replay_plan import PartitionRange, Place, ReplayPlan, Sharing
 from sluice.plan.replay.position.offset_metadata import PartitionOwner
 from sluice.plan.replay.progress import CommittedPosition
-
-Key = TypeVar("Key", int, Place)
-
 
 Positions = Mapping[Place, CommittedPosition]
 
@@ -112,7 +108,7 @@ def _find_handovers(
     return {shard: places for shard, places in by_shard.items() if places}
 
 
-def assign_shards(sizes: Mapping[Key, int], workers: int) -> dict[Key, int]:
+def assign_shards[Key: (int, Place)](sizes: Mapping[Key, int], workers: int) -> dict[Key, int]:
     """Assign partitions to workers: the largest first, each to the least loaded worker; no worker stays idle."""
     count = max(1, min(workers, sum(size > 0 for size in sizes.values())))
     loads = [0] * count

@@ -81,7 +81,7 @@ def hash_text(text: SchemaText) -> str:
     def normalize(source: str) -> object:
         try:
             return json.loads(remove_json_comments(source) if text.format == SchemaFormat.AVRO else source)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return source.split()
 
     return content_hash([text.format, normalize(text.definition), {name: normalize(s) for name, s in text.imports}])

@@ -33,7 +33,7 @@ def list_direct_imports(text: SchemaText) -> list[str]:
         try:
             parsed = json.loads(remove_json_comments(text.definition))
             names = list(_list_types(parsed, "") if text.format == SchemaFormat.AVRO else _list_files(parsed, imports))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return []  # the registry says what is wrong
     return [name for name in dict.fromkeys(names) if imports.get(name, text.definition) != text.definition]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from sluice.plan.archive.commits import GroupOffsets, PartitionId, RestorePoint
 from sluice.plan.kafka_types import TopicPartition
@@ -16,7 +16,6 @@ from sluice.plan.standby.record import StandbyRecord
 
 OffsetsByGroup = Mapping[str, Mapping[TopicPartition, int]]
 MetadataByGroup = Mapping[str, Mapping[TopicPartition, str]]
-T = TypeVar("T")
 
 
 class PrimaryOffsets(NamedTuple):
@@ -150,7 +149,7 @@ def with_final_groups(point: RestorePoint, final: FinalState | None) -> RestoreP
     return replace(point, groups=groups, streams_metadata=metadata, other_metadata=final.other_metadata)
 
 
-def _identify_partitions(groups: Mapping[str, Mapping[str, Mapping[int, T]]]) -> dict[str, dict[PartitionId, T]]:
+def _identify_partitions[T](groups: Mapping[str, Mapping[str, Mapping[int, T]]]) -> dict[str, dict[PartitionId, T]]:
     return {
         group: {PartitionId(topic_id, number): at for topic_id, of in topics.items() for number, at in of.items()}
         for group, topics in groups.items()

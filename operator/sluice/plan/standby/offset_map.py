@@ -100,7 +100,7 @@ def parse_map_record(value: bytes, shard: int, offset: int) -> OffsetMapRecord |
         run_count = bounds[-1]
         if document["format"] != _FORMAT or not fits_page or any(len(column) != run_count for column in columns):
             return None
-    except (ValueError, TypeError, KeyError, OverflowError):
+    except ValueError, TypeError, KeyError, OverflowError:
         return None
     return OffsetMapRecord(offset, page, previous, zlib.crc32(value), starts, bounds, columns)
 

@@ -65,7 +65,7 @@ def worker_exits(pods: Iterable[Pod]) -> list[WorkerExit]:
             messages.append(
                 WorkerExit(at, ended.get("exitCode", 0), str(payload["code"]), str(payload.get("error", "")))
             )
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             messages.append(WorkerExit(at, ended.get("exitCode", 0)))
     return sorted(messages, key=_time, reverse=True)
 
@@ -287,7 +287,7 @@ def _last_failure(pods: Sequence[Mapping[str, Any]], harmless: Collection[int]) 
             payload = json.loads(message)
             reason = _REASONS.get(payload["code"], Reason.WORKER_FAILED)
             error = str(payload["error"])
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             continue
         cause = error.removesuffix(f". {payload['advice']}") if "advice" in payload else remove_released_advice(error)
         return JobState(True, (reason, error), cause=None if cause == error else cause)

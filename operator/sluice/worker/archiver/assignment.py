@@ -73,7 +73,8 @@ class WriterAssignment:
         try:
             value = _load(text)
             kafka = value["kafka"] | {"bootstrap_servers": tuple(value["kafka"]["bootstrap_servers"])}
-            return cls(**value | {"kafka": KafkaAccess(**kafka)})
+            value["kafka"] = KafkaAccess(**kafka)
+            return cls(**value)
         except _MALFORMED as error:
             raise BadPlanError(f"the archive writer can't read its configuration: {error!r}") from error
 

@@ -120,7 +120,7 @@ class RestoreSource:
 
     async def read(
         self, wanted: Sequence[WantedBatches], size: int, *, unopened: bool = False
-    ) -> AsyncGenerator[tuple[TopicPartition, SourceAnswer], None]:
+    ) -> AsyncGenerator[tuple[TopicPartition, SourceAnswer]]:
         """Yield what is queued for the wanted partitions, up to about ``size`` bytes, or wait if nothing is queued.
 
         The first call starts the task that fills the queues, so it must include all partitions that aren't done. Later

@@ -44,7 +44,7 @@ def hash_values(data: bytes, begins: Ints, ends: Ints) -> Ints:
     It is SipHash with a secret of this process, so nobody can provoke collisions. Among two million values, the chance
     of a collision is one in nine million.
     """
-    places = map(slice, begins.tolist(), ends.tolist())
+    places = map(slice, begins.tolist(), ends.tolist(), strict=True)
     return np.fromiter(map(hash, map(data.__getitem__, places)), np.int64, len(begins))
 
 

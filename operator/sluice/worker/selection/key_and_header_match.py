@@ -99,7 +99,7 @@ def _test_all(match: BytesMatch) -> TestAll:
         test = lru_cache(_REMEMBERED)(test)
 
     def each(data: bytes, begins: Ints, ends: Ints) -> Mask:
-        results = map(test, map(data.__getitem__, map(slice, begins.tolist(), ends.tolist())))
+        results = map(test, map(data.__getitem__, map(slice, begins.tolist(), ends.tolist(), strict=True)))
         return np.fromiter(results, np.bool_, len(begins))
 
     return each

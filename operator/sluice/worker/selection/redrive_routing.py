@@ -166,7 +166,7 @@ class RedriveRouting:
         """Raise `InvalidRecordError` for the first unroutable record."""
         unroutable = np.flatnonzero(destinations == UnroutedReason.UNROUTABLE)
         if unroutable.size:
-            number = unroutable[0]
+            number = int(unroutable[0])
             index = int(chosen[number])
             why = self._why(letters[number], columns, index)
             raise InvalidRecordError(_explain_unroutable(self._where, int(columns.offsets[index]), why))

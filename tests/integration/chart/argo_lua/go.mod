@@ -1,5 +1,5 @@
 module sluice.dev/argo_lua
 
-go 1.23
+go 1.27.0
 
 require github.com/yuin/gopher-lua v1.1.2

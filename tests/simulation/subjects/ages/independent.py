@@ -14,7 +14,7 @@ class LenientReader(IndependentReader):
         """The reader, or None if a keyring has another root key, or if the index keys are missing."""
         try:
             return cls(objects, root_key)
-        except (AssertionError, KeyError):
+        except AssertionError, KeyError:
             return None
 
     def read_contents(self, topic_id, partition):

@@ -67,7 +67,7 @@ def decode(shape, payload, reader=None):
     stream = io.BytesIO(payload)
     try:
         order = fastavro.schemaless_reader(stream, _PARSED[shape], reader and _PARSED[reader])
-    except (SchemaResolutionError, EOFError, IndexError, ValueError):
+    except SchemaResolutionError, EOFError, IndexError, ValueError:
         return None
     return None if stream.read() else order
 

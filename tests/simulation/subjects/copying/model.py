@@ -315,7 +315,7 @@ def _read_id(rule, record):
         found = copy_rules.read_json(record.value, is_framed=(record.value or b"").startswith(b"\0"))
         for name in re.findall(r"[\w-]+", rule["field"])[1:]:
             found = found[name]
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None
     return found
 

@@ -39,7 +39,7 @@ def read_end(certificate):
 def is_issued_by(certificate, authority):
     try:
         certificate.verify_directly_issued_by(authority)
-    except (ValueError, InvalidSignature):
+    except ValueError, InvalidSignature:
         return False
     return True
 

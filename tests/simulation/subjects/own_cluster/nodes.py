@@ -51,7 +51,7 @@ def _is_signed(certificate, truststore):
     for authority in list_certificates(truststore):
         try:
             certificate.verify_directly_issued_by(authority)
-        except (ValueError, InvalidSignature):
+        except ValueError, InvalidSignature:
             continue
         return True
     return False

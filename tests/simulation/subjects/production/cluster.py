@@ -209,7 +209,7 @@ class ProductionCluster(Subject):
             number, had_quorum, self._is_reconciling = self.begun, kafka.has_quorum(), True
             try:
                 outcomes = await reconcile(keys)
-            except (UserError, WaitingError, KubeError):
+            except UserError, WaitingError, KubeError:
                 self._note_end(number, is_finished=had_quorum and kafka.has_quorum())
                 raise
             except KafkaError:

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from sluice.kafka.wire.incoming import ConnectionLostError, ResponseReader
+from sluice.tls_trust import create_client_context
 from tests.support.certificates import CertificateAuthority
 from tests.unit.kafka.sockets import open_socket_pair
 from tests.unit.kafka.wire.responses import response
@@ -30,7 +31,7 @@ def encrypted(folder: Path) -> Iterator[tuple[ssl.SSLSocket, ssl.SSLSocket]]:
         accepted: list[ssl.SSLSocket] = []
         accepting = threading.Thread(target=lambda: accepted.append(theirs.wrap_socket(one, server_side=True)))
         accepting.start()
-        ours = ssl.create_default_context(cadata=ca.ca_pem).wrap_socket(other, server_hostname="127.0.0.1")
+        ours = create_client_context(ca.ca_pem).wrap_socket(other, server_hostname="127.0.0.1")
         accepting.join()
         ours.setblocking(False)
         with accepted[0], ours:

@@ -38,7 +38,7 @@ def number(row: Row) -> object:
     """What is in a value, or None if that can't be told."""
     try:
         return json.loads(row[1] or b"")["n"]
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return None
 
 

@@ -84,7 +84,7 @@ async def keep_closed(agreement: PrimaryAgreement, updates: LossUpdates) -> None
             return
         try:
             replaced, is_compared = await _find_replaced(agreement, topics)
-        except (DamagedArchiveError, ArchiveKeyError, NewerFormatError):  # the user needs the count to copy records
+        except DamagedArchiveError, ArchiveKeyError, NewerFormatError:  # the user needs the count to copy records
             replaced, is_compared = {}, agreement.handover.final is not None
         loss = LossReport(is_closable, find_stranded(logs, copied, replaced, ()), is_compared)
         await _record_loss(agreement, loss, closure_message)

@@ -65,7 +65,7 @@ class HandoverSteps:
             try:
                 for step in steps:
                     await step(scan)
-            except (ChangedError, NotLeaderError):
+            except ChangedError, NotLeaderError:
                 raise
             except Exception as error:
                 # A second attempt would delay the report of an outage, which matters more if there is no standby.

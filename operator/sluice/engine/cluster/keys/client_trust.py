@@ -33,7 +33,7 @@ def recorded_roots(objects: ClusterObjects) -> dict[str, TrustedRoot]:
             pem: TrustedRoot(**{key: datetime.fromisoformat(time) for key, time in times.items()})
             for pem, times in json.loads(notes.get(_ROOTS, "{}")).items()
         }
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return {}
 
 

@@ -10,7 +10,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from sluice.api.objects import Key
 from sluice.api.replay_rewind import RESERVED_GROUPS
@@ -33,8 +33,6 @@ _READ_SECONDS: Final = 8
 """The time for reading the offsets. A broker that hangs must not hold up the reconciliation that would roll it back."""
 _CHOOSE_SECONDS: Final = 20
 """The same for choosing the offsets, which lists all replicas and groups of a large cluster."""
-
-T = TypeVar("T")
 
 
 class _SampledPeriod(NamedTuple):
@@ -131,7 +129,7 @@ class ClientSampler:
             return ClientSample(at, error=error.message)
 
 
-async def _wait_at_most(seconds: float, requests: Awaitable[T]) -> T:
+async def _wait_at_most[T](seconds: float, requests: Awaitable[T]) -> T:
     try:
         async with asyncio.timeout(seconds):
             return await requests

@@ -6,7 +6,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from sluice.archive.repository import ArchiveRepository, refuse_batches
 from sluice.concurrent_tasks import run_concurrently
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 
 _READS_AT_ONCE: Final = 8
 _CHUNKS_FOR_A_SAMPLE: Final = 8
-_Result = TypeVar("_Result")
 
 
 class ArchivedLog:
@@ -97,14 +96,14 @@ class ArchivedLog:
         """The batch at each offset, or one that follows closely, without erased records; None where there is none."""
         return await self.read_at(places, lambda _, data: data, 0)
 
-    async def read_at(
+    async def read_at[Result](
         self,
         places: Sequence[PartitionOffset],
-        read: Callable[[PartitionOffset, bytes | None], _Result],
+        read: Callable[[PartitionOffset, bytes | None], Result],
         _size: int,
-    ) -> list[_Result]:
+    ) -> list[Result]:
         """Results of ``read`` on one batch at each offset."""
-        results: dict[PartitionOffset, _Result] = {}
+        results: dict[PartitionOffset, Result] = {}
 
         async def read_one(at: PartitionOffset, found: tuple[Chunk, int] | None) -> None:
             results[at] = read(at, await self._read_sample(*at, found))

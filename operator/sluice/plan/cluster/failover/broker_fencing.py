@@ -99,7 +99,7 @@ def _epochs(message: object) -> tuple[int | None, int | None] | None:
     try:
         # A second line may describe a disk fault.
         payload = json.loads(message.partition("\n")[0]) if isinstance(message, str) else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     if not isinstance(payload, dict):
         return None

@@ -143,7 +143,7 @@ def _read_disk_values(message: str) -> Mapping[str, object]:
         return translate_disk_message(message)
     try:
         return dict(json.loads(line[1]))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
 
 

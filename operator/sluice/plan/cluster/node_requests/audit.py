@@ -66,7 +66,7 @@ def read_drain_requesters(annotations: Mapping[str, str]) -> dict[int, str]:
     try:
         users = json.loads(annotations.get(DRAIN_BY) or "{}")
         return {int(broker): user for broker, user in users.items() if isinstance(user, str) and user}
-    except (ValueError, AttributeError):  # it was edited while the webhook wasn't installed
+    except ValueError, AttributeError:  # it was edited while the webhook wasn't installed
         return {}
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sluice.api.duration import milliseconds
 from sluice.api.group_snapshots import GroupSnapshotAt
@@ -27,7 +27,6 @@ from sluice.plan.times import FIRST_TIME, to_utc
 from sluice.plan.warning_codes import ReplayWarning
 
 _BOUNDS: Final = ("from_", "to")
-Comparable = TypeVar("Comparable", int, datetime)
 
 
 @dataclass(frozen=True)
@@ -219,7 +218,9 @@ def _find_inverted_field(start: Start, end: End) -> str | None:
     )
 
 
-def _name_if_inverted(first: Comparable | None, last: Comparable | None, field: str) -> str | None:
+def _name_if_inverted[Comparable: (int, datetime)](
+    first: Comparable | None, last: Comparable | None, field: str
+) -> str | None:
     return field if first is not None and last is not None and first > last else None
 
 

@@ -90,5 +90,5 @@ def parse_problems(text: str) -> tuple[ProblemCount, ...]:
             ProblemCount(causes.get(cause, ExpressionProblem.OTHER), int(records), int(offset), str(reason))
             for cause, records, offset, reason in json.loads(text)
         )
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return ()

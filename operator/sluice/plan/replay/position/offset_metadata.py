@@ -113,7 +113,7 @@ def parse_samples(text: str) -> tuple[InvalidSample, ...]:
     try:
         rows: list[list[Any]] = json.loads(text)
         return tuple(InvalidSample(*row) for row in rows)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return ()
 
 
