@@ -30,6 +30,7 @@ from e2e.support.environment import METRICS_PORT, SYSTEM_NAMESPACE
 from e2e.support.kubectl import Body, condition, summary
 from e2e.support.waiting import PATIENCE
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
+from sluice.tls_trust import create_client_context
 
 _FROZEN_SECONDS: Final = 40.0
 """Longer than the timeout of the operator's requests to Kafka."""
@@ -117,7 +118,7 @@ async def change_listener_certificate(scene: Scene, _: int) -> None:
     await scene.space.touch("MessagingCluster", CLUSTER)
     cluster = await scene.space.get("MessagingCluster", CLUSTER) or {}
     host, port = kafka.bootstrap_servers(cluster, "password").rsplit(":", 1)
-    tls = ssl.create_default_context(cadata=scene.servers.root.pem)
+    tls = create_client_context(scene.servers.root.pem)
     async with asyncio.timeout(PATIENCE):
         while True:
             await asyncio.sleep(POLL_SECONDS)

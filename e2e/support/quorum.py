@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ssl
 import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -12,6 +11,7 @@ from kafka.errors import KafkaError
 
 from e2e.support.kafka import Config
 from e2e.support.waiting import wait_until
+from sluice.tls_trust import create_client_context
 
 
 @dataclass(frozen=True)
@@ -25,7 +25,7 @@ class Voter:
 
 def voters(config: Config) -> list[Voter]:
     """Voters of the metadata log, by id; ``config`` is that of a TLS client with Describe on the cluster."""
-    context = ssl.create_default_context(cadata=config["ssl.ca.pem"])
+    context = create_client_context(config["ssl.ca.pem"])
     with tempfile.NamedTemporaryFile("w", suffix=".pem") as file:
         file.write(f"{config['ssl.certificate.pem']}\n{config['ssl.key.pem']}")
         file.flush()

@@ -21,6 +21,7 @@ from sluice.api.objects import KINDS, Key
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.resync import Resync
+from sluice.tls_trust import create_client_context
 from tests.integration.support.replica import Replica, running_replica
 from tests.integration.support.waiting import eventually
 from tests.integration.support.world import World
@@ -195,7 +196,7 @@ async def test_every_replica_serves_admission_and_explains_its_rejections(world:
         await apply_topics(world, "orders.eu")
         secret = await world.kube.get("v1", "Secret", world.namespace, "sluice-webhook")
         assert secret is not None
-        trust = ssl.create_default_context(cadata=base64.b64decode(secret["data"]["ca.crt"]).decode())
+        trust = create_client_context(base64.b64decode(secret["data"]["ca.crt"]).decode())
         for replica in (one, two):
 
             async def collision(at: Replica = replica) -> str | None:

@@ -18,6 +18,7 @@ from aiohttp import web
 from kubernetes import client, config
 
 from sluice.kube.client import Kube
+from sluice.tls_trust import create_client_context
 from tests.integration.support.release import as_service_account
 from tests.integration.support.replica import Replica
 from tests.integration.support.shared_api_server import wait_for_webhooks
@@ -79,7 +80,7 @@ async def admission(
     """The mutating or validating webhooks of the chart (``chart`` are its objects), for a namespace and ``others``."""
     secret = await kube.get("v1", "Secret", namespace, "sluice-webhook")
     assert secret is not None
-    trust = ssl.create_default_context(cadata=base64.b64decode(secret["data"]["ca.crt"]).decode())
+    trust = create_client_context(base64.b64decode(secret["data"]["ca.crt"]).decode())
     front = Front(replica, trust, f"sluice-webhook.{namespace}.svc", folder)
     await front.open()
     [body] = [found for found in chart if found["kind"] == f"{which}WebhookConfiguration"]

@@ -13,6 +13,7 @@ from typing import Any, Final
 from e2e.support.waiting import PATIENCE
 from sluice.kube.pki import certificates_in
 from sluice.manifests.metadata import decode_secret, metadata, secret
+from sluice.tls_trust import create_client_context
 from tests.integration.support.clusters import (
     reconcile_cluster,
 )
@@ -65,7 +66,7 @@ class CompanyBroker(Loopback):
     async def presented(self, listener: str, host: str, trusted: str) -> str | None:
         """The certificate that a client gets which verifies host and chain; None if it refuses it."""
         await self.mount()
-        context = ssl.create_default_context(cadata=trusted)
+        context = create_client_context(trusted)
         port = self.kafka.nodes[0].ports[listener]
         try:
             _, writer = await asyncio.open_connection("127.0.0.1", port, ssl=context, server_hostname=host)
