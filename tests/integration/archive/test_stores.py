@@ -415,7 +415,7 @@ async def open_bad_network(s3: S3Server, lost_answers: int) -> AsyncIterator[str
 
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as listener:
         yield f"http://127.0.0.1:{listener.sockets[0].getsockname()[1]}"
-        listener.close()
+        listener.abort_clients()  # otherwise it waits for the connections that the store keeps open
 
 
 @pytest.mark.parametrize("lost_answers", [1, 100])
