@@ -78,8 +78,9 @@ class Events:
 
     async def flush(self) -> None:
         """Wait until everything published is written (at the end of the process)."""
-        while self._tasks:
-            await asyncio.gather(*self._tasks, return_exceptions=True)
+        # gather doesn't yield for finished tasks, so the callback that removes one from the set would never run.
+        while running := [task for task in self._tasks if not task.done()]:
+            await asyncio.gather(*running, return_exceptions=True)
 
     def _take_token(self, series: tuple[str, str, str], burst: int, now: float) -> bool:
         tokens, since = self._tokens.get(series, (float(burst), now))

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from typing import Any
+
+import pytest
 
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
@@ -100,3 +103,13 @@ async def test_a_long_text_is_cut_to_the_bytes_that_kubernetes_takes() -> None:
     note = writer.written[0]["note"]
     assert len(note.encode()) == 1022, "no character is cut in two"
     assert note.startswith("ä…")
+
+
+@pytest.mark.timeout(10)
+async def test_a_flush_ends_if_it_begins_just_after_the_last_event_was_written() -> None:
+    writer = Writer()
+    events = Events(writer, instance="i")
+    events.publish(TOPIC, "Warning", Reason.CONFLICT, "two")
+    await asyncio.sleep(0)
+    assert writer.written
+    await events.flush()

@@ -76,8 +76,9 @@ class BrokerFencer:
 
     async def wait_until_idle(self) -> None:
         """Wait until all running fencing attempts have ended."""
-        while self._tasks:
-            await asyncio.gather(*self._tasks)
+        # gather doesn't yield for finished tasks, so the callback that removes one from the set would never run.
+        while running := [task for task in self._tasks if not task.done()]:
+            await asyncio.gather(*running)
 
     async def stop(self) -> None:
         """Cancel running fencing attempts; Kafka then fences the brokers when their sessions time out."""
