@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from sluice.observability.http_pages import FetchError
+from sluice.tls_trust import get_system_context
 from tests.simulation.subjects.endpoints.certificates import is_server_trusted, issue
 from tests.simulation.subjects.endpoints.company import put_secret
 from tests.support.company_pki import Issued
@@ -76,7 +77,7 @@ class TokenIssuers:
         if issuer is None:
             raise FetchError("it can't be reached: Name or service not known")
         context, trusted = session.connector._ssl, None
-        if isinstance(context, ssl.SSLContext):
+        if context is not get_system_context():
             trusted = "".join(map(ssl.DER_cert_to_PEM_cert, context.get_ca_certs(binary_form=True)))
         if not is_server_trusted(issuer.root, trusted):
             raise FetchError("its certificate isn't trusted: unable to get local issuer certificate")
