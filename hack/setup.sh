@@ -103,9 +103,9 @@ check_without_docker() {
     fi
 }
 
-# lacks_tool <words> <Homebrew's package> <remedy elsewhere>: for tools of which distributions have older versions.
+# lacks_tool <words> <Homebrew's package> <remedy elsewhere> [version found]: for tools that distributions have too old.
 lacks_tool() {
-    if [ $manager = brew ]; then lacks "$1" "" "" "$2"; else problem "$1 is missing. $3"; fi
+    if [ $manager = brew ]; then lacks "$1" "" "" "$2"; else problem "$1 is missing${4:+ (this is $4)}. $3"; fi
 }
 
 # The classes for logins need Java's compiler. macOS has a java that only says there is none.
@@ -131,7 +131,7 @@ check_go() {
     needed=$(sed -n 's/^go //p' e2e/cluster/embedded/*/go.mod | sort -t . -k 1,1n -k 2,2n -k 3,3n | tail -n 1)
     found=$(go env GOVERSION 2>/dev/null | sed -n 's/^go\([0-9.]*\).*/\1/p')
     [ "$(as_number "$found")" -ge "$(as_number "$needed")" ] ||
-        lacks_tool "Go $needed or newer" go "Get it from https://go.dev/dl/, and put it first on PATH"
+        lacks_tool "Go $needed or newer" go "Get it from https://go.dev/dl/, and put it first on PATH" "$found"
 }
 
 check_node() {

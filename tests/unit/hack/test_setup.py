@@ -203,7 +203,7 @@ def test_an_old_python_maven_and_go_are_named_together(machine: PlayedMachine) -
     said = machine.get_refusal()
     assert f"Python {PYTHON_VERSION} with its venv module is missing" in said
     assert "Maven 3.10 or newer is missing" in said
-    assert "Go 1.27.0 or newer is missing" in said
+    assert "Go 1.27.0 or newer is missing (this is 1.9.7)" in said
 
 
 def test_the_environment_gets_the_projects_python_even_if_it_had_another_one(machine: PlayedMachine) -> None:

@@ -3,10 +3,10 @@
 import json
 import ssl
 from dataclasses import dataclass
+from functools import cache
 from typing import NamedTuple
 
 from sluice.observability.http_pages import FetchError
-from sluice.tls_trust import get_system_context
 from tests.simulation.subjects.endpoints.certificates import is_server_trusted, issue
 from tests.simulation.subjects.endpoints.company import put_secret
 from tests.support.company_pki import Issued
@@ -47,6 +47,11 @@ class TokenIssuer:
         return SignedToken({"iss": self.url, "aud": [audience], "sub": "f81d4fae"} | claims, self.key)
 
 
+@cache
+def _read_system_authorities():
+    return set(ssl.create_default_context().get_ca_certs(binary_form=True))
+
+
 class TokenIssuers:
     def __init__(self, simulation):
         self._simulation, self._servers = simulation, []
@@ -76,9 +81,9 @@ class TokenIssuers:
         issuer = next((one for one in self._servers if url.split("/")[2] == one.url.split("/")[2]), None)
         if issuer is None:
             raise FetchError("it can't be reached: Name or service not known")
-        context, trusted = session.connector._ssl, None
-        if context is not get_system_context():
-            trusted = "".join(map(ssl.DER_cert_to_PEM_cert, context.get_ca_certs(binary_form=True)))
+        authorities, trusted = session.connector._ssl.get_ca_certs(binary_form=True), None
+        if set(authorities) != _read_system_authorities():
+            trusted = "".join(map(ssl.DER_cert_to_PEM_cert, authorities))
         if not is_server_trusted(issuer.root, trusted):
             raise FetchError("its certificate isn't trusted: unable to get local issuer certificate")
         page = issuer.write_pages().get(url)
