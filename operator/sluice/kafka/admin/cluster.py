@@ -42,6 +42,8 @@ _CONTROLLER_ID_NOT_REGISTERED: Final = 136
 """Newer than the client library."""
 _VOTE_TIMEOUT_MS: Final = 5_000
 """Time that a controller may take to catch up when it is added as a voter."""
+_LARGE_RESPONSE_BYTES: Final = 50_000
+"""The size of a list of about 2,000 replicas."""
 _FEATURE_TIMEOUT_MS: Final = 20_000
 _UPGRADE: Final = 1
 
@@ -160,8 +162,10 @@ class ClusterAdmin(RequestChannel):
 
     async def _all_log_dirs(self, *, with_replicas: bool) -> list[LogDir]:
         brokers = [broker.id for broker in (await self.describe_cluster()).active_brokers]
+        decoding = asyncio.Lock()
         answers = await asyncio.gather(
-            *(self._log_dirs(broker, with_replicas=with_replicas) for broker in brokers), return_exceptions=True
+            *(self._log_dirs(broker, decoding, with_replicas=with_replicas) for broker in brokers),
+            return_exceptions=True,
         )
         log_dirs: list[LogDir] = []
         for answer in answers:
@@ -177,9 +181,13 @@ class ClusterAdmin(RequestChannel):
         response = await self.read(DescribeLogDirsRequest(topics=[]), "disks of brokers")
         check_error_code(getattr(response, "error_code", 0) or 0, "disks of brokers")
 
-    async def _log_dirs(self, broker: int, *, with_replicas: bool) -> list[LogDir]:
+    async def _log_dirs(self, broker: int, decoding: asyncio.Lock, *, with_replicas: bool) -> list[LogDir]:
         request, what = DescribeLogDirsRequest(topics=None if with_replicas else []), f"disks of broker {broker}"
         body, version = await self.read_body(request, what, node=broker)
+        if len(body) >= _LARGE_RESPONSE_BYTES:
+            # The responses of all brokers arrive together. Each one is decoded in its own step of the event loop.
+            async with decoding:
+                await asyncio.sleep(0)
         if version in LOG_DIRS_VERSIONS:
             error_code, folders = decode_log_dirs(body, version, broker)
             check_error_code(error_code, what)

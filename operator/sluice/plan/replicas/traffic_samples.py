@@ -29,6 +29,11 @@ class PartitionSlots:
 
     topics: tuple[tuple[str, str, int], ...] = ()
 
+    @classmethod
+    def of(cls, topics: Iterable[TopicDescription]) -> PartitionSlots:
+        """The slots for all partitions of these topics."""
+        return cls(tuple(sorted((topic.name, topic.id, len(topic.partitions)) for topic in topics)))
+
     @cached_property
     def ranges(self) -> dict[str, range]:
         """The slots of each topic's partitions, by the topic's name."""
@@ -50,13 +55,11 @@ class PartitionSlots:
         """An array in which every partition's value is unknown."""
         return array("q", [UNKNOWN]) * len(self)
 
-    def fill(self, values: Mapping[TopicPartition, int]) -> array[int]:
-        """An array with these partitions' values."""
-        filled = self.blank()
+    def store(self, values: Mapping[TopicPartition, int], target: array[int]) -> None:
+        """Write these partitions' values to their slots in an array."""
         for (topic, partition), value in values.items():
             if (slot := self.find(topic, partition)) is not None:
-                filled[slot] = value
-        return filled
+                target[slot] = value
 
     def pair_with(self, old: PartitionSlots) -> Iterator[tuple[slice, slice]]:
         """The slots here and in ``old`` of each topic that both contain."""
@@ -69,12 +72,15 @@ class PartitionSlots:
 
 @dataclass(frozen=True)
 class LogAnswers:
-    """Kafka's answers for one sample. Any partition may be missing from any of them."""
+    """Kafka's answers for one sample. Any partition may be missing from any of them.
+
+    The offsets are in the order of ``PartitionSlots.of(topics)``.
+    """
 
     at: datetime
     topics: Sequence[TopicDescription]
-    ends: Mapping[TopicPartition, int]
-    starts: Mapping[TopicPartition, int]
+    ends: array[int]
+    starts: array[int]
     log_dirs: Sequence[LogDir]
 
 
@@ -121,7 +127,7 @@ class TrafficHistory:
 
     def add(self, answers: LogAnswers) -> TrafficHistory:
         """The history with another sample, and without the intervals that have become too old."""
-        slots = PartitionSlots(tuple(sorted((topic.name, topic.id, len(topic.partitions)) for topic in answers.topics)))
+        slots = PartitionSlots.of(answers.topics)
         # The history starts again if the clock hasn't advanced.
         is_later = self.latest is not None and answers.at > self.latest.at
         before = self._rearrange(slots) if is_later else TrafficHistory(slots)
@@ -183,7 +189,7 @@ def _read_sample(answers: LogAnswers, slots: PartitionSlots, before: LogSample |
                 sizes[slot] = size
             if broker == comparable[slot]:
                 same_replica_sizes[slot] = size
-    sample = LogSample(answers.at, slots.fill(answers.ends), slots.fill(answers.starts), leaders, sizes)
+    sample = LogSample(answers.at, answers.ends, answers.starts, leaders, sizes)
     return sample, same_replica_sizes
 
 

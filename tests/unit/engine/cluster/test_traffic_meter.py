@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
@@ -11,6 +12,7 @@ import pytest
 from sluice.engine.cluster.replicas.traffic_meter import MEASURING, TrafficMeter
 from sluice.engine.runtime.partition_traffic import ClusterTraffic
 from sluice.plan.kafka_types import LogDir, LogDirReplica, PartitionDescription, TopicDescription, TopicPartition
+from sluice.plan.replicas.traffic_samples import UNKNOWN
 
 PARTITION = TopicPartition("orders", 0)
 
@@ -51,3 +53,57 @@ async def test_a_request_waits_for_three_intervals_however_far_apart_the_reconci
     measurement = await meter.measure(cluster, log, asked_at)
     assert not isinstance(measurement, str)
     assert measurement.can_improve
+
+
+class LargeCluster:
+    """A snapshot and its client, for 12,000 partitions on three brokers, of which one may never respond."""
+
+    def __init__(self, silent: int | None = None) -> None:
+        self.admin, self.silent, self.requests = self, silent, []
+        self.all_requested = asyncio.Event()
+
+    async def topics(self) -> dict[str, TopicDescription]:
+        partitions = tuple(PartitionDescription(number, number % 3, 1, (0, 1, 2), (0, 1, 2)) for number in range(6_000))
+        return {name: TopicDescription(name, name, partitions) for name in ("refunds", "orders")}
+
+    async def each_latest_offset(self, places, _) -> SimpleNamespace:
+        return await self._answer("end", places, 100)
+
+    async def each_earliest_offset(self, places, _) -> SimpleNamespace:
+        return await self._answer("start", places, 0)
+
+    async def _answer(self, what, places, offset) -> SimpleNamespace:
+        self.requests.append((what, places))
+        answered = [place for place in places if place.partition % 3 != self.silent]
+        if sum(len(asked) for _, asked in self.requests) >= 12_000:
+            self.all_requested.set()
+        if len(answered) < len(places):
+            await self.all_requested.wait()  # the timeout comes only after all other partitions were requested
+        return SimpleNamespace(found={place: offset + place.partition + len(place.topic) for place in answered})
+
+    async def describe_log_dirs(self) -> list[LogDir]:
+        return []
+
+
+async def sample_once(kafka):
+    context: Any = SimpleNamespace(index=SimpleNamespace(make_cluster_cache=dict), clock=lambda: datetime.now(UTC))
+    context.traffic = ClusterTraffic(context)
+    cluster: Any = SimpleNamespace(key="demo", uid="1")
+    await TrafficMeter(context).sample_routinely(cluster, kafka)
+    return context.traffic.samples_of(cluster).history.latest
+
+
+async def test_the_offsets_of_a_large_cluster_are_read_in_batches_and_none_is_missing():
+    kafka = LargeCluster()
+    sample = await sample_once(kafka)
+    starts = [number + len(topic) for topic in ("orders", "refunds") for number in range(6_000)]
+    assert list(sample.starts) == starts
+    assert list(sample.ends) == [100 + start for start in starts]
+    assert [len(places) for _, places in kafka.requests] == [5_000, 5_000, 2_000] * 2
+
+
+async def test_a_silent_broker_does_not_hold_back_the_batches_of_other_brokers_and_is_queried_only_once():
+    kafka = LargeCluster(silent=0)
+    sample = await sample_once(kafka)
+    assert [end == UNKNOWN for end in sample.ends] == [slot % 3 == 0 for slot in range(12_000)]
+    assert all(place.partition % 3 for what, places in kafka.requests if what == "start" for place in places)

@@ -1,5 +1,6 @@
 """Sluice's own decoders read what kafka-python reads, in every version, from answers that are drawn with a seed."""
 
+import asyncio
 import uuid
 from dataclasses import replace
 from random import Random
@@ -8,6 +9,7 @@ import pytest
 from kafka.protocol.admin import DescribeLogDirsResponse
 from kafka.protocol.metadata import MetadataResponse
 
+from sluice.kafka.admin import cluster
 from sluice.kafka.admin.cluster import _log_dir
 from sluice.kafka.admin.metadata_and_logdirs_decoding import (
     LOG_DIRS_VERSIONS,
@@ -134,3 +136,27 @@ async def test_the_library_decodes_the_answers_of_older_brokers():
     assert [(one.replicas, one.free_bytes) for one in await old.describe_log_dirs()] == [
         (tuple(one.replicas), None) for one in folders
     ]
+
+
+async def test_other_tasks_run_between_the_large_responses_of_several_brokers(monkeypatch):
+    world = World()
+    world.kafka = world.add_kafka(ADDRESS, brokers=3)
+    world.kafka.create_topic("orders", placements=[[0, 1, 2]] * 2_500)
+    admin, steps = world.connect(), []
+    read_body, all_received = admin.read_body, asyncio.Barrier(3)
+
+    async def receive_together(*arguments, **options):
+        response = await read_body(*arguments, **options)
+        await all_received.wait()
+        return response
+
+    def decode(*arguments):
+        steps.append("decoding")
+        asyncio.get_running_loop().call_soon(steps.append, "another task")
+        return decode_log_dirs(*arguments)
+
+    monkeypatch.setattr(admin, "read_body", receive_together)
+    monkeypatch.setattr(cluster, "decode_log_dirs", decode)
+    folders = await admin.describe_log_dirs()
+    assert [len(folder.replicas) for folder in folders] == [2_500] * 3
+    assert steps == ["decoding", "another task"] * 3

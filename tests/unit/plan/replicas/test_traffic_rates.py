@@ -9,7 +9,7 @@ import pytest
 
 from sluice.plan.kafka_types import LogDir, LogDirReplica, PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.replicas.traffic_rates import TrafficMeasurement, measure_traffic
-from sluice.plan.replicas.traffic_samples import LogAnswers, TrafficHistory
+from sluice.plan.replicas.traffic_samples import LogAnswers, PartitionSlots, TrafficHistory
 
 FIRST, SECOND = TopicPartition("orders", 0), TopicPartition("orders", 1)
 RECORD = 100
@@ -65,8 +65,10 @@ class Sampled:
             for broker, size in log.sizes.items()
             if broker != silent
         ]
-        ends = {name: log.end for name, log in answering.items()}
-        starts = {name: log.start for name, log in answering.items()}
+        slots = PartitionSlots.of(topics)
+        ends, starts = slots.blank(), slots.blank()
+        slots.store({name: log.end for name, log in answering.items()}, ends)
+        slots.store({name: log.start for name, log in answering.items()}, starts)
         self.history = self.history.add(LogAnswers(self.now, topics, ends, starts, [LogDir(0, None, None, replicas)]))
 
     def run(self, times: int = 1, seconds: int = 10, **missing: TopicPartition | int | None) -> None:

@@ -4,16 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from array import array
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from datetime import datetime, timedelta
+from itertools import chain
 from typing import Final
 
 from sluice.api.objects import Cluster
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.runtime.reconciler import Context
-from sluice.kafka.errors import KafkaError
-from sluice.plan.kafka_types import TopicPartition
+from sluice.kafka.admin.offsets import Topics
+from sluice.kafka.admin.requests import chunks
+from sluice.kafka.errors import KafkaError, ResultsByKey
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.replicas.traffic_rates import SHORTEST_PERIOD, TrafficMeasurement
-from sluice.plan.replicas.traffic_samples import FEWEST_INTERVALS, LogAnswers
+from sluice.plan.replicas.traffic_samples import FEWEST_INTERVALS, LogAnswers, PartitionSlots
 
 _LOG = logging.getLogger(__name__)
 
@@ -23,7 +29,12 @@ _ROUTINE: Final = timedelta(seconds=50)
 """The shortest time between other samples. A ready cluster is reconciled once a minute."""
 _PER_PARTITION: Final = timedelta(milliseconds=2)
 """The shortest time between routine samples for each partition, which limits the CPU that a large cluster uses."""
+_PARTITIONS_A_BATCH: Final = 5_000
+_BATCH_PAUSE_SECONDS: Final = 0.25
+"""The longest wait for a batch before the next one starts, so that a silent broker delays only its own partitions."""
 MEASURING: Final = "Sluice is measuring the traffic of the partitions, which takes about half a minute"
+
+_ReadOffsets = Callable[[Sequence[TopicPartition], Topics], Awaitable[ResultsByKey[TopicPartition, int]]]
 
 
 class TrafficMeter:
@@ -73,12 +84,51 @@ class TrafficMeter:
     async def _ask(self, snapshot: KafkaSnapshot) -> LogAnswers:
         admin = snapshot.admin
         topics = await snapshot.topics()
-        names = [
-            TopicPartition(topic.name, partition.id) for topic in topics.values() for partition in topic.partitions
-        ]
+        slots = PartitionSlots.of(topics.values())
+        places = await asyncio.to_thread(_sort_by_leader, topics.values())
         at = self._context.clock()
         # Offsets and sizes have to be from the same moment, so the snapshot's sizes won't do. Both requests start
         # together, because either may wait for a broker that doesn't answer.
-        ends, log_dirs = await asyncio.gather(admin.each_latest_offset(names, topics), admin.describe_log_dirs())
-        starts = await admin.each_earliest_offset(list(ends.found), topics)
-        return LogAnswers(at, list(topics.values()), ends.found, starts.found, log_dirs)
+        (ends, answered), log_dirs = await asyncio.gather(
+            _read_offsets(admin.each_latest_offset, places, topics, slots), admin.describe_log_dirs()
+        )
+        starts, _ = await _read_offsets(admin.each_earliest_offset, answered, topics, slots)
+        return LogAnswers(at, list(topics.values()), ends, starts, log_dirs)
+
+
+def _sort_by_leader(topics: Iterable[TopicDescription]) -> list[TopicPartition]:
+    """The partitions that have a leader, in an order in which a batch of them needs requests to few brokers."""
+    by_leader: dict[int, list[TopicPartition]] = defaultdict(list)
+    for topic in topics:
+        for partition in topic.partitions:
+            if partition.leader is not None:
+                by_leader[partition.leader].append(TopicPartition(topic.name, partition.id))
+    return list(chain.from_iterable(by_leader.values()))
+
+
+async def _read_offsets(
+    read: _ReadOffsets, places: Sequence[TopicPartition], topics: Topics, slots: PartitionSlots
+) -> tuple[array[int], list[TopicPartition]]:
+    """The offsets of these partitions in their slots, and the partitions for which Kafka has returned one.
+
+    kafka-python needs several objects for each partition of a request. For all partitions of a large cluster at once,
+    creating them would block the event loop for seconds, and would double the operator's working memory.
+    """
+    offsets = slots.blank()
+
+    async def read_batch(batch: Sequence[TopicPartition]) -> list[TopicPartition]:
+        found = (await read(batch, topics)).found
+        slots.store(found, offsets)
+        return [place for place in batch if place in found]
+
+    reads: list[asyncio.Task[list[TopicPartition]]] = []
+    try:
+        for batch in chunks(places, _PARTITIONS_A_BATCH):
+            if reads:
+                await asyncio.wait(reads[-1:], timeout=_BATCH_PAUSE_SECONDS)
+            reads.append(asyncio.create_task(read_batch(batch)))
+        answered = await asyncio.gather(*reads)
+    finally:
+        for task in reads:
+            task.cancel()
+    return offsets, list(chain.from_iterable(answered))
