@@ -26,6 +26,10 @@ has its own limit, so that routine Events don't crowd out a warning."""
 _REMEMBERED: Final = 4096
 _MESSAGE_LIMIT: Final = 1024
 """Bytes: Kubernetes refuses Events with longer notes."""
+_WRITES_AT_ONCE: Final = 8
+"""Without a limit, a burst of Events would occupy every connection to the API server, and delay the Lease's renewal."""
+_PATIENCE_SECONDS: Final = 30.0
+"""The time after which an Event is dropped, so that the backlog can't grow while the API server doesn't respond."""
 
 
 class ObjectCreator(Protocol):
@@ -46,6 +50,7 @@ class Events:
         self._sent: OrderedDict[tuple[str, str, str], float] = OrderedDict()
         self._tokens: OrderedDict[tuple[str, str, str], tuple[float, float]] = OrderedDict()
         self._tasks: set[asyncio.Task[None]] = set()
+        self._writing = asyncio.Semaphore(_WRITES_AT_ONCE)
 
     def publish(
         self,
@@ -117,6 +122,8 @@ class Events:
 
     async def _write(self, body: dict[str, Any]) -> None:
         try:
-            await self._kube.create(body)
+            async with asyncio.timeout(_PATIENCE_SECONDS), self._writing:
+                await self._kube.create(body)
         except Exception as error:  # noqa: BLE001 - a lost Event must not stop the work that it reports
-            _LOG.warning("Event %s about %s not written: %s", body["reason"], body["regarding"]["name"], error)
+            why = f"no response within {_PATIENCE_SECONDS:g} s" if isinstance(error, TimeoutError) else error
+            _LOG.warning("Event %s about %s not written: %s", body["reason"], body["regarding"]["name"], why)

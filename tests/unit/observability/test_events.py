@@ -10,6 +10,7 @@ import pytest
 
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
+from sluice.observability import events as events_module
 from sluice.observability.events import Events
 from tests.unit.engine.cluster.clusters import make_cluster
 
@@ -113,3 +114,39 @@ async def test_a_flush_ends_if_it_begins_just_after_the_last_event_was_written()
     await asyncio.sleep(0)
     assert writer.written
     await events.flush()
+
+
+class SlowWriter(Writer):
+    """Responds only after ``responding`` is set, and counts the requests that are open at the same time."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.responding = asyncio.Event()
+        self.open = self.most_open = 0
+
+    async def create(self, body: Mapping[str, Any]) -> dict[str, Any]:
+        self.open += 1
+        self.most_open = max(self.most_open, self.open)
+        await self.responding.wait()
+        self.open -= 1
+        return await super().create(body)
+
+
+async def test_a_burst_of_events_leaves_most_connections_to_other_requests() -> None:
+    writer = SlowWriter()
+    events = Events(writer, instance="i")
+    for number in range(200):
+        events.publish(TOPIC, "Normal", f"Reason{number}", "created")
+    asyncio.get_running_loop().call_soon(writer.responding.set)
+    await events.flush()
+    assert writer.most_open == 8
+    assert len(writer.written) == 200
+
+
+async def test_waiting_events_are_dropped_and_logged_while_the_api_server_does_not_respond(monkeypatch, caplog) -> None:
+    monkeypatch.setattr(events_module, "_PATIENCE_SECONDS", 0.01)
+    events = Events(SlowWriter(), instance="i")
+    for number in range(20):
+        events.publish(TOPIC, "Normal", f"Reason{number}", "created")
+    await events.flush()
+    assert caplog.text.count("not written: no response within") == 20
