@@ -9,14 +9,13 @@ import sys
 import kopf
 import uvloop
 
-from sluice.api.base import build_models
 from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.runtime.watched_namespaces import NoNamespaceError, drop_absent_namespaces
 from sluice.handlers import kopf_event_shortcut
 from sluice.handlers.startup import Operator
 from sluice.kube.client import Kube
-from sluice.malloc_tuning import keep_heap_small
+from sluice.malloc_tuning import keep_heap_small, return_large_buffers
 from sluice.observability import logs
 
 _LOG = logging.getLogger(__name__)
@@ -34,11 +33,11 @@ def run_until_signal(operator_type: type[Operator] = Operator) -> int:
         return 2
     logs.configure_logging(settings.log_level)
     keep_heap_small()
+    return_large_buffers()
     return uvloop.run(_run(settings, operator_type))
 
 
 async def _run(settings: Settings, operator_type: type[Operator]) -> int:
-    build_models()
     # Imported modules stay for ever, so the garbage collector needn't scan them.
     freeze_heap()
     kopf_event_shortcut.install_event_delivery()

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from enum import Enum, auto
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.api.objects import KINDS, Body, Cluster, Topic
 from sluice.api.retention_hold import RELEASE_ANNOTATION
@@ -26,11 +26,13 @@ from sluice.plan.approval import ApprovalVerb
 from sluice.plan.cluster.encryption import find_encrypted_pools
 from sluice.plan.cluster.removed_ids_admission import list_changed_lists
 from sluice.plan.cluster.template_changes import list_changed_templates
-from sluice.plan.crd_validation import FieldPath
 from sluice.plan.text import join_some
 from sluice.plan.user.client_restarts import workloads_to_authorize
 from sluice.plan.window.admission import find_removed_classes
 from sluice.plan.window.deleted_topic import window_of
+
+if TYPE_CHECKING:  # only ``check`` needs the validator of JSON Schemas that this module loads
+    from sluice.plan.crd_validation import FieldPath
 
 
 class AdmissionLookup(Enum):

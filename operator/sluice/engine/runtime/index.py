@@ -139,8 +139,7 @@ class Index:
             return change
         if old is not None and _uid(old) != _uid(new):
             self._remember_deletion(_uid(old))
-        if key.kind in _KEPT_PARSED:
-            new = _intern_strings(new)
+        new = _intern_strings(new)
         self._bodies[key.kind][key] = new
         self._references.change(key, old, new)
         if not quietly:

@@ -65,6 +65,33 @@ def test_memory_that_is_freed_between_buffers_in_use_goes_back_to_the_system():
     subprocess.run([sys.executable, "-c", FRAGMENTING], check=True, timeout=50)
 
 
+RECEIVING = """
+import sys
+from sluice import malloc_tuning
+
+def read_megabytes():
+    return int(open("/proc/self/statm").read().split()[1]) * 4096 / 1e6
+
+if sys.argv[1] == "tuned":
+    malloc_tuning.return_large_buffers()
+first = b"x" * 16_000_000
+del first
+before = read_megabytes()
+responses = [b"x" * 8_000_000 for _ in range(3)]
+del responses
+print(read_megabytes() - before)
+"""
+
+
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="the operator's image has glibc")
+def test_the_memory_of_large_responses_goes_back_to_the_system_immediately():
+    def measure_remaining_megabytes(mode):
+        return float(subprocess.run([sys.executable, "-c", RECEIVING, mode], check=True, capture_output=True).stdout)
+
+    assert measure_remaining_megabytes("default") > 10
+    assert measure_remaining_megabytes("tuned") < 2
+
+
 def test_an_object_that_is_due_in_months_leaves_no_timer_behind_at_each_reconciliation():
     queue, lane = WorkQueue(), Lane("User", "a")
     renewed, next_one = Key("User", "ns", "renewed"), Key("User", "ns", "next")
