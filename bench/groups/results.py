@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
+from bench.earlier_release import SLOWDOWN_GOAL
 from bench.objects.results import Results
 
 
@@ -12,8 +13,8 @@ class GroupResults(Results):
     """The results, without a column for another tool, because no other tool publishes such figures."""
 
     wanted: ClassVar[Mapping[str, float]] = {
-        "core_percent_1000": 5,
-        "core_percent_10000": 50,
+        "cpu_1000_vs_release": SLOWDOWN_GOAL,
+        "cpu_10000_vs_release": SLOWDOWN_GOAL,
         "rss_mb_1000": 200,
         "rss_mb_10000": 450,
         "requests_per_scan": 3,

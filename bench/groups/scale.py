@@ -1,9 +1,26 @@
-"""The operator's CPU time, memory and requests for many groups, and the error of the lag that it reports."""
+"""The operator's CPU time, memory and requests for many groups, and the error of the lag that it reports.
+
+Release 0.4.0 and the current code take turns, each time on new servers. CPU figures are medians, and the other figures
+are those of the current code's worst run.
+
+Each group has one member, reads the ten partitions of one of 100 topics, and has a lag objective with an error budget.
+Records arrive in bursts, at about 700 per second. The members use the classic group protocol, and commit offsets
+without reading. They commit every 15 seconds, or as often as the computer allows, and stay up to two minutes behind.
+One group in a hundred doesn't advance at all.
+
+CPU time and requests are measured over six scans, during which the benchmark also reads ``/metrics`` six times. The
+measurement starts at least two minutes after the first scan, when the groups have passed the records that arrived
+before the operator was watching. Peak memory is measured from before the objects are created.
+
+The cluster's probe is disabled, and DescribeCluster requests aren't counted, because the operator sends them even
+without any groups. The scans after the operator's start or after a Rewind need more requests than the figure shows.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import re
+import tempfile
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -11,11 +28,13 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from bench.earlier_release import CURRENT, compare_with_release
 from bench.groups.results import GroupResults
 from bench.groups.traffic import LONGEST_DELAY, TOPICS, Group, Traffic
 from bench.objects.clients import PATIENCE, side_by_side
 from bench.objects.operator import PAUSE
 from bench.objects.stage import CLUSTER, NAMESPACE, OperatorProcess, stage
+from e2e.support.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.engine.group.reconciler import REFRESH_SECONDS
 from sluice.kafka.admin.client import KafkaAdmin
@@ -37,8 +56,30 @@ _OF_THE_CLUSTER: Final = "DescribeCluster"
 Say = Callable[[str], None]
 
 
-async def scale(count: int, folder: Path, results: GroupResults, say: Say) -> None:
-    """Measure with this many groups."""
+def scale(count: int, rounds: int, results: GroupResults, say: Say) -> None:
+    """Measure with this many groups, with release 0.4.0 and with the current code in turns."""
+
+    def run(code: str) -> dict[str, float]:
+        with tempfile.TemporaryDirectory(prefix="sluice-bench-") as folder:
+            return asyncio.run(_measure(count, code, Path(folder), say))
+
+    comparison = compare_with_release(FOURTH, run, rounds)
+
+    def highest(figure: str) -> float:
+        return max(run[figure] for run in comparison.runs[CURRENT])
+
+    figures = {
+        f"cpu_{count}_vs_release": comparison.ratio("core_percent"),
+        f"rss_{count}_vs_release": comparison.ratio("peak_mb"),
+        f"core_percent_{count}": comparison.median("core_percent"),
+        f"rss_mb_{count}": highest("peak_mb"),
+    }
+    results.add_comparison(f"groups_{count}", comparison, **figures)
+    results.add_worst(count, requests_per_scan=highest("requests_per_scan"), lag_error_s=highest("lag_error_s"))
+
+
+async def _measure(count: int, code: str, folder: Path, say: Say) -> dict[str, float]:
+    """The figures of one run, on new servers."""
     with stage(folder, config=_BROKER) as here:
         kube = await Kube.connect(kubeconfig=str(here.kubeconfig), field_manager="bench")
         admin = KafkaAdmin(ConnectionSettings(tuple(here.kafka.bootstrap.split(","))))
@@ -48,7 +89,7 @@ async def scale(count: int, folder: Path, results: GroupResults, say: Say) -> No
             traffic, stop = Traffic(admin, count), asyncio.Event()
             await traffic.prepare()
             say(f"{count} groups have joined")
-            with here.operator() as operator:
+            with here.operator(code=code) as operator:
                 async with asyncio.timeout(PATIENCE), asyncio.TaskGroup() as tasks:
                     producing = tasks.create_task(traffic.produce())
                     committing = tasks.create_task(traffic.commit(stop))
@@ -56,12 +97,12 @@ async def scale(count: int, folder: Path, results: GroupResults, say: Say) -> No
                     say(f"{count} ConsumerGroups are ready")
                     # Until then groups stand at records that arrived before the operator watched their partitions.
                     await asyncio.sleep(watched + LONGEST_DELAY - time.monotonic())
-                    await _cost(operator, traffic, results, say)
+                    cost = await _cost(operator, traffic, say)
                     stop.set()
                     await committing
-                    results.add_worst(count, lag_error_s=await _error(operator, traffic))
-                    results.add(**{f"rss_mb_{count}": operator.peak_mb})
+                    lag_error = await _error(operator, traffic)
                     producing.cancel()
+                return {**cost, "lag_error_s": lag_error, "peak_mb": operator.peak_mb}
         finally:
             await admin.close()
             await kube.close()
@@ -86,7 +127,7 @@ async def _create(kube: Kube, operator: OperatorProcess, traffic: Traffic) -> fl
     return watched
 
 
-async def _cost(operator: OperatorProcess, traffic: Traffic, results: GroupResults, say: Say) -> None:
+async def _cost(operator: OperatorProcess, traffic: Traffic, say: Say) -> dict[str, float]:
     """The CPU time and requests from the end of one scan to the end of a later one, while ``/metrics`` is scraped."""
     count = len(traffic.groups)
     for _ in range(2):
@@ -103,9 +144,11 @@ async def _cost(operator: OperatorProcess, traffic: Traffic, results: GroupResul
     say(f"{SCANS} scans in {took:.0f} s: {cpu:.1f} s of CPU, requests {dict(requests)}")
     say(f"also {traffic.commits - commits} commits, and {await operator.writes() - writes} writes to Kubernetes")
     del requests[_OF_THE_CLUSTER]
-    # Divide by the planned duration of the scans, so that a busy computer, where they take longer, gains nothing.
-    results.add(**{f"core_percent_{count}": 100 * cpu / (SCANS * REFRESH_SECONDS)})
-    results.add_worst(count, requests_per_scan=requests.total() / SCANS)
+    return {
+        # Divide by the planned duration of the scans, so that a busy computer, where they take longer, gains nothing.
+        "core_percent": 100 * cpu / (SCANS * REFRESH_SECONDS),
+        "requests_per_scan": requests.total() / SCANS,
+    }
 
 
 async def _error(operator: OperatorProcess, traffic: Traffic) -> float:

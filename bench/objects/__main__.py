@@ -1,7 +1,14 @@
 """``python -m bench.objects``: one operator manages thousands of objects, with a real API server and real Kafka.
 
 Eight clients create, change and delete the objects in parallel, and the API server calls the operator's webhooks for
-each request. A time runs from the first request until the last object is ``Ready`` or deleted.
+each request. A time runs from the first request until the last object is ``Ready`` or deleted. Each Topic has one
+partition, one setting and ``deletionPolicy: Delete``, and each User has a password and two ACLs. The idle figures and
+the peak memory include the ten minutes after the Topics became ready.
+
+Release 0.4.0 and the current code take turns three times in two kinds of comparison. The part ``release`` compares the
+CPU time for creating, changing and deleting the Topics. The parts ``topics`` and ``many`` compare the CPU time of one
+idle minute after a restart. Both sides then list their objects once a minute instead of every ten minutes, so that the
+minute contains each kind of periodic work.
 """
 
 from __future__ import annotations
@@ -22,7 +29,7 @@ from bench.objects.stage import stage
 from sluice.kube.client import Kube
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "objects.json"
-PARTS: Final = ("topics", "users", "many", "silence")
+PARTS: Final = ("topics", "release", "users", "many", "silence")
 MANY: Final = 10_000
 IDLE_SECONDS: Final = 600.0
 """The interval at which the operator compares all its objects with the API server."""
@@ -39,6 +46,8 @@ async def measure(
             bench = Bench(here, kube, results, console.print)
             if "topics" in parts:
                 await bench.topics(count, idle, changes=True)
+            if "release" in parts:
+                await bench.compare_changes(count)
             if "users" in parts:
                 await bench.users(count)
             if "many" in parts:

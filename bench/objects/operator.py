@@ -33,7 +33,10 @@ class MeasuredOperator(Operator):
         return {**super()._parts(), "stalls": self._stalls()}
 
     async def _stalls(self) -> None:
-        """Report the most CPU time between two heartbeats. Unlike elapsed time, it doesn't include other programs."""
+        """Report the most CPU time between two heartbeats. Unlike elapsed time, it doesn't include other programs.
+
+        All threads count, because a thread that keeps Python's global lock blocks the event loop as well.
+        """
         longest, told = (
             0.0,
             Gauge(STALL, "Longest time for which the event loop was blocked.", registry=self.metrics.registry),
@@ -43,13 +46,13 @@ class MeasuredOperator(Operator):
         loop = asyncio.get_running_loop()
         loop.add_signal_handler(PAUSE, beating.clear)
         loop.add_signal_handler(RESUME, beating.set)
-        before = time.thread_time()
+        before = time.process_time()
         while True:
             if not beating.is_set():
                 await beating.wait()
-                before = time.thread_time()
+                before = time.process_time()
             await asyncio.sleep(_BEAT)
-            now = time.thread_time()
+            now = time.process_time()
             if (took := now - before) > longest:
                 longest = took
                 told.set(longest)

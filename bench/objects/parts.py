@@ -5,21 +5,25 @@ from __future__ import annotations
 import asyncio
 import statistics
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
+from bench.earlier_release import ReleaseComparison, compare_with_release
 from bench.objects.clients import Watch, side_by_side
 from bench.objects.operator import PAUSE, RESUME
 from bench.objects.results import Results
 from bench.objects.silence import silent_servers
 from bench.objects.stage import CLUSTER, NAMESPACE, OperatorProcess, Stage
+from e2e.support.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 
 SINGLES: Final = 30
 CLUSTERS: Final = 100
 SILENT: Final = 10
+SHORT_IDLE_SECONDS: Final = 60
+"""The interval of the operator's scans of Kafka. In a comparison, it lists its objects again at the same interval."""
 _DAY: Final = 86_400_000
 _TOPIC: Final[Mapping[str, Any]] = {
     "partitions": 1,
@@ -52,16 +56,51 @@ class Bench:
                 self._results.add(writes_per_create=(await operator.writes() - before) / count)
                 if changes:
                     await self._single(watch)
-                    await self._alter(watch, names)
-                await self._idle(operator, count, idle_seconds)
+                    self._results.add(**{f"alter_{count}_s": await self._alter(watch, names)})
+                self._results.add(**{f"idle_{count}_core_percent": await self._idle(operator, idle_seconds)})
                 self._results.add(**{f"rss_{count}_mb": operator.peak_mb})
                 self._results.stalled(await operator.longest_stall())
             await self._restart(count, last=not changes)
+            await self._compare_idling(count)
             with self._stage.operator() as operator:
                 await self._steady(operator, "Topic", count)
                 took = await self._delete(watch, "Topic", names)
                 self._results.add(**{f"delete_{count}_s": took})
                 self._results.stalled(await operator.longest_stall())
+
+    async def compare_changes(self, count: int) -> None:
+        """Create, change and delete many Topics, with the release and with the current code in turns."""
+        names = [f"t{number}" for number in range(count)]
+
+        async def run(code: str) -> dict[str, float]:
+            async with Watch(str(self._stage.kubeconfig), "Topic", NAMESPACE) as watch:
+                with self._stage.operator(code=code) as operator:
+                    await self._steady(operator, "Topic", 0)
+                    operator.process.send_signal(PAUSE)
+                    started_mb, cpu = operator.peak_mb, operator.cpu_seconds
+                    await self._make(watch, "Topic", names, _TOPIC)
+                    await self._alter(watch, names)
+                    await self._delete(watch, "Topic", names)
+                    return {"cpu_s": operator.cpu_seconds - cpu, "started_mb": started_mb, "peak_mb": operator.peak_mb}
+
+        comparison = await _compare(run)
+        figures = {
+            f"cpu_{count}_vs_release": comparison.ratio("cpu_s"),
+            f"rss_{count}_vs_release": comparison.ratio("peak_mb"),
+        }
+        self._results.add_comparison(f"changes_{count}", comparison, **figures)
+
+    async def _compare_idling(self, count: int) -> None:
+        """Leave the release and the current code idle in turns, beside the Topics that exist."""
+
+        async def run(code: str) -> dict[str, float]:
+            with self._stage.operator(code=code, SLUICE_RESYNC_SECONDS=str(SHORT_IDLE_SECONDS)) as operator:
+                await self._steady(operator, "Topic", count)
+                return {"core_percent": await self._idle(operator, SHORT_IDLE_SECONDS)}
+
+        comparison = await _compare(run)
+        ratio = comparison.ratio("core_percent")
+        self._results.add_comparison(f"idle_{count}", comparison, **{f"idle_{count}_vs_release": ratio})
 
     async def users(self, count: int) -> None:
         """Create and delete many Users, each with a password and two ACLs."""
@@ -103,7 +142,7 @@ class Bench:
         begun = await side_by_side(partial(self._create, kind, name, spec) for name in names)
         return await watch.last(expected) - begun
 
-    async def _alter(self, watch: Watch, names: Sequence[str]) -> None:
+    async def _alter(self, watch: Watch, names: Sequence[str]) -> float:
         expected = watch.ready(names, generation=2)
         patch = {"spec": {"config": {"retention.ms": str(2 * _DAY)}}}
         begun = await side_by_side(
@@ -111,7 +150,7 @@ class Bench:
         )
         took = await watch.last(expected) - begun
         self._note("the same", altered=took)
-        self._results.add(**{f"alter_{len(names)}_s": took})
+        return took
 
     async def _delete(self, watch: Watch, kind: str, names: Sequence[str]) -> float:
         expected = watch.gone(names)
@@ -132,15 +171,15 @@ class Bench:
         await self._create("Topic", name, _TOPIC, cluster)
         return await watch.last(expected) - begun
 
-    async def _idle(self, operator: OperatorProcess, count: int, seconds: float) -> None:
-        """Measure the operator while nothing changes."""
+    async def _idle(self, operator: OperatorProcess, seconds: float) -> float:
+        """The operator's CPU usage while nothing changes, in percent of one core."""
         operator.process.send_signal(PAUSE)
         cpu = operator.cpu_seconds
         await asyncio.sleep(seconds)
         percent = 100 * (operator.cpu_seconds - cpu) / seconds
         operator.process.send_signal(RESUME)
-        self._note(f"{count} Topics, idle", core_percent=percent)
-        self._results.add(**{f"idle_{count}_core_percent": percent})
+        self._note("idle", core_percent=percent)
+        return percent
 
     async def _restart(self, count: int, *, last: bool) -> None:
         """Measure the time until a restarted operator has checked every Topic."""
@@ -169,3 +208,11 @@ class Bench:
 
     def _note(self, what: str, **figures: float) -> None:
         self._say(f"{what}: " + ", ".join(f"{name} {value:.2f}" for name, value in figures.items()))
+
+
+async def _compare(run: Callable[[str], Coroutine[Any, Any, Mapping[str, float]]]) -> ReleaseComparison:
+    """Compare with release 0.4.0. The runs use this event loop, to which the clients of the servers belong."""
+    loop = asyncio.get_running_loop()
+    return await asyncio.to_thread(
+        compare_with_release, FOURTH, lambda code: asyncio.run_coroutine_threadsafe(run(code), loop).result()
+    )

@@ -12,13 +12,15 @@ from typing import ClassVar, Final
 from rich.table import Table
 
 from bench.common import keep, versions
+from bench.earlier_release import SLOWDOWN_GOAL, ReleaseComparison
 
 WANTED: Final[Mapping[str, float]] = {
     "rss_2000_mb": 150,
     "rss_10000_mb": 300,
     "restart_writes": 0,
-    "idle_2000_core_percent": 1,
-    "idle_10000_core_percent": 3,
+    "cpu_2000_vs_release": SLOWDOWN_GOAL,
+    "idle_2000_vs_release": SLOWDOWN_GOAL,
+    "idle_10000_vs_release": SLOWDOWN_GOAL,
     "writes_per_create": 2,
 }
 """The highest allowed value of each figure. Times are only reported, because they depend mostly on the computer."""
@@ -44,6 +46,7 @@ class Results:
         self._file = file
         self._figures: dict[str, float] = {}
         self._loads: dict[str, float] = {}
+        self._comparisons: dict[str, object] = {}
 
     def load(self) -> None:
         """Read the figures in the result file, if they were measured under the same conditions."""
@@ -53,20 +56,27 @@ class Results:
         if kept["versions"] == versions() and kept["machine"]["cores"] == os.cpu_count():
             self._figures = kept["figures"]
             self._loads = kept["machine"]["load"]
+            self._comparisons = kept.get("comparisons", {})
 
     def add(self, **figures: float) -> None:
         """Add figures, and update the result file."""
         for name, value in figures.items():
-            self._figures[name] = round(value, 3 if value < 1 else 1)
+            self._figures[name] = round(value, 3 if value < 2 else 1)
             self._loads[name] = round(os.getloadavg()[0], 2)
         written = {
             "figures": self.figures(),
             **({"strimzi": dict(self.strimzi)} if self.strimzi else {}),
+            "comparisons": self._comparisons,
             "versions": versions(),
             "machine": {"cores": os.cpu_count(), "load": self._loads},
             "date": datetime.now(UTC).date().isoformat(),
         }
         keep(self._file, written)
+
+    def add_comparison(self, name: str, comparison: ReleaseComparison, **figures: float) -> None:
+        """Add the runs of a comparison with a release, and the figures that were computed from them."""
+        self._comparisons[name] = comparison.as_json()
+        self.add(**figures)
 
     def stalled(self, seconds: float) -> None:
         """Record the longest time for which the event loop of an operator process was blocked."""

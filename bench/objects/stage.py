@@ -16,6 +16,7 @@ from typing import Any, Final
 import aiohttp
 
 from bench.common import JVM
+from bench.earlier_release import CURRENT, select_code
 from bench.objects.operator import STALL
 from e2e.cluster.embedded import binaries, control_plane
 from sluice.api.base import API_VERSION
@@ -142,10 +143,14 @@ class Stage:
         return {**body, "metadata": {"name": WEBHOOKS}, "webhooks": webhooks}
 
     @contextmanager
-    def operator(self, module: str = "bench.objects.operator", *arguments: str) -> Iterator[OperatorProcess]:
-        """Run the operator that a module starts, and stop it with SIGTERM."""
+    def operator(
+        self, module: str = "bench.objects.operator", *arguments: str, code: str = CURRENT, **variables: str
+    ) -> Iterator[OperatorProcess]:
+        """Run the operator that a module starts, with additional environment variables, and stop it with SIGTERM."""
         port = free_port()
         environment = os.environ | {
+            **select_code(code),
+            **variables,
             "KUBECONFIG": str(self.kubeconfig),
             "SLUICE_NAMESPACE": NAMESPACE,
             "SLUICE_POD_NAME": f"operator-{port}",

@@ -1,6 +1,17 @@
 """The operator's memory and CPU time while it drains one of 30 brokers that have 100,000 partitions.
 
-The operator and the API server are real. Kafka is a stand-in in a process of its own, and pods are played.
+The cluster has three racks, and 5,000 topics with 20 partitions and three replicas each. Partitions contain up to
+2 MiB, disks are half full, and each move takes 1 to 8 seconds. Release 0.4.0 and the current code take turns, each time
+on new servers. CPU figures are medians, and the memory and the longest step are those of the current code's worst run.
+
+The operator runs as a separate process with a real API server. Its probe is running, and its metrics are scraped every
+15 seconds. Pods are simulated, and no webhook is registered. Kafka is a stand-in in another process, which serves the
+simulation's Kafka double over sockets without TLS.
+
+A run watches the operator for at least 240 seconds and at least three reconciliations. Each reconciliation also checks
+all partitions for the PodDisruptionBudget, because moving replicas aren't in sync. The CPU time of a reconciliation
+includes everything that the operator's process does in the meantime, so those during which the operator also reconciled
+Topics don't count for the median.
 """
 
 from __future__ import annotations
@@ -21,11 +32,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from bench.earlier_release import CURRENT, ROUNDS, compare_with_release, select_code
 from bench.objects.clients import side_by_side
 from bench.objects.stage import OperatorProcess
 from bench.production import large_kafka, timed_operator
 from bench.production.results import PartResult
 from e2e.cluster.embedded import control_plane
+from e2e.support.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 from sluice.manifests import labels
@@ -53,41 +66,65 @@ def add_arguments(parser: argparse._ArgumentGroup) -> None:
     parser.add_argument(
         "--drain-seconds", type=int, default=SECONDS, help="duration of the measurement while the broker is drained"
     )
+    parser.add_argument("--rounds", type=int, default=ROUNDS, help="number of runs of the release and of this code")
     parser.add_argument(
         "--topic-objects", type=int, default=TOPIC_OBJECTS, help="number of topics that have a Topic object"
     )
 
 
 def measure(options: argparse.Namespace) -> PartResult:
+    """Drain a broker with the release and with the current code in turns."""
+    details: list[dict[str, Any]] = []
+
+    def run_drain(code: str) -> dict[str, float]:
+        measured = _measure_drain(code, options)
+        details.append({"code": code, **measured})
+        alone = measured["reconciliations_cpu_s"] or [0]
+        return {
+            **{name: measured[name] for name in ("peak_mb", "cpu_s", "longest_step_ms")},
+            # The reconciliation that samples the traffic takes longest, and may be in either list.
+            "highest_look_s": max([*alone, *measured["beside_topics_cpu_s"]]),
+            "median_look_s": round(statistics.median(alone), 2),
+        }
+
+    comparison = compare_with_release(FOURTH, run_drain, options.rounds)
+    shortfalls = []
+    for measured in details:
+        if (count := len(measured["reconciliations_cpu_s"])) < _LEAST_RECONCILIATIONS:
+            shortfalls.append(f"only {count} reconciliations of the cluster were measured with {measured['code']}")
+        if not measured["partitions_moved"]:
+            shortfalls.append(f"the drain has moved no partition with {measured['code']}")
+    figures = {
+        "rss_mb_100000": max(run["peak_mb"] for run in comparison.runs[CURRENT]),
+        "rss_100000_vs_release": comparison.ratio("peak_mb"),
+        "cpu_100000_vs_release": comparison.ratio("cpu_s"),
+        "roll_look_100000_vs_release": comparison.ratio("highest_look_s"),
+        "roll_look_s_100000": comparison.median("highest_look_s"),
+        "median_look_s_100000": comparison.median("median_look_s"),
+        "longest_step_ms_100000": max(run["longest_step_ms"] for run in comparison.runs[CURRENT]),
+    }
+    is_trial = options.drain_seconds < SECONDS or options.topic_objects < TOPIC_OBJECTS or options.rounds < ROUNDS
+    return PartResult(figures, {**comparison.as_json(), "details": details}, shortfalls, is_trial)
+
+
+def _measure_drain(code: str, options: argparse.Namespace) -> dict[str, Any]:
     """Start the servers and the operator, remove a broker from the spec, and watch the operator."""
     with tempfile.TemporaryDirectory(prefix="sluice-partitions-") as name:
         folder = Path(name)
         with _start_kafka() as (address, count_moved), control_plane.start(folder / "control-plane") as servers:
-            run = _Drain(folder, servers.kubeconfig, address, count_moved)
+            run = _Drain(code, folder, servers.kubeconfig, address, count_moved)
             try:
-                measured = asyncio.run(run.measure(options.topic_objects, options.drain_seconds))
+                return asyncio.run(run.measure(options.topic_objects, options.drain_seconds))
             except BaseException:
                 print(run.log.read_text()[-5000:] if run.log.exists() else "", file=sys.stderr)
                 raise
-    alone = measured["reconciliations_cpu_s"]
-    shortfalls = []
-    if len(alone) < _LEAST_RECONCILIATIONS:
-        shortfalls.append(f"only {len(alone)} reconciliations of the cluster were measured")
-    if not measured["partitions_moved"]:
-        shortfalls.append("the drain has moved no partition")
-    figures = {
-        "rss_mb_100000": measured["peak_mb"],
-        "roll_look_s_100000": max(alone, default=0),
-        "median_look_s_100000": round(statistics.median(alone or [0]), 2),
-    }
-    is_trial = options.drain_seconds < SECONDS or options.topic_objects < TOPIC_OBJECTS
-    return PartResult(figures, measured, shortfalls, is_trial)
 
 
 class _Drain:
     """One run, from an empty API server to the middle of the drain."""
 
-    def __init__(self, folder: Path, kubeconfig: Path, kafka: str, count_moved: Callable[[], int]) -> None:
+    def __init__(self, code: str, folder: Path, kubeconfig: Path, kafka: str, count_moved: Callable[[], int]) -> None:
+        self._code = code
         self.log = folder / "operator.log"
         self._times = folder / "times.jsonl"
         self._kubeconfig = kubeconfig
@@ -106,7 +143,7 @@ class _Drain:
                 without_objects = operator.peak_mb
                 await side_by_side(partial(kube.create, _topic(name)) for name in large_kafka.TOPICS[:topic_objects])
                 await _wait_until(lambda: _has_ready_topics(operator, topic_objects), "the Topics are ready")
-                before, began = operator.peak_mb, time.time()
+                before, began, cpu_before = operator.peak_mb, time.time(), operator.cpu_seconds
                 await kube.apply(_cluster(without=1))
                 # A busy machine takes longer for as many reconciliations.
                 while time.time() < began + seconds or (
@@ -116,6 +153,8 @@ class _Drain:
                     await asyncio.sleep(SCRAPE_SECONDS)
                     scraped = await operator.metrics(None)
                 peak, watched = operator.peak_mb, time.time() - began
+                cpu_seconds = operator.cpu_seconds - cpu_before
+                longest_step = await operator.longest_stall()
         finally:
             await kube.close()
         return {
@@ -124,6 +163,8 @@ class _Drain:
             "peak_without_objects_mb": round(without_objects),
             "peak_before_drain_mb": round(before),
             "peak_mb": round(peak),
+            "cpu_s": round(cpu_seconds, 1),
+            "longest_step_ms": round(1000 * longest_step),
             "reconciliations_cpu_s": self._read_cpu_seconds(began, beside_topics=False),
             "beside_topics_cpu_s": self._read_cpu_seconds(began, beside_topics=True),
             "partitions_moved": self._count_moved(),
@@ -141,6 +182,7 @@ class _Drain:
     def _start_operator(self) -> Iterator[OperatorProcess]:
         port = free_port()
         environment = os.environ | {
+            **select_code(self._code),
             "KUBECONFIG": str(self._kubeconfig),
             "SLUICE_NAMESPACE": NAMESPACE,
             "SLUICE_POD_NAME": "operator",

@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from bench.earlier_release import SLOWDOWN_GOAL
+
 AT_LEAST: Final = {"histories": 500, "findings_rediscovered": 9, "third_findings_rediscovered": 7}
 AT_MOST: Final = {
     "violations": 0,
@@ -15,7 +17,9 @@ AT_MOST: Final = {
     "soak_threads_change": 3,
     "soak_restarts": 0,
     "rss_mb_100000": 350,
-    "roll_look_s_100000": 3,
+    "cpu_100000_vs_release": SLOWDOWN_GOAL,
+    "roll_look_100000_vs_release": SLOWDOWN_GOAL,
+    "longest_step_ms_100000": 500,
 }
 
 

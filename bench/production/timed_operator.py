@@ -13,13 +13,13 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
+from bench.objects.operator import MeasuredOperator
 from sluice.api.objects import Cluster, Key
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.runtime.kafka_clients import KafkaClients
 from sluice.engine.runtime.reconciler import Outcome, Reconciler
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.handlers.process import run_until_signal
-from sluice.handlers.startup import Operator
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.tls_handshake import Handshake
 
@@ -27,7 +27,7 @@ KAFKA: Final = "BENCH_KAFKA"
 TIMES: Final = "BENCH_TIMES"
 
 
-class TimedOperator(Operator):
+class TimedOperator(MeasuredOperator):
     """The operator with timers around the reconcilers of clusters and Topics."""
 
     _topics_begun = 0
