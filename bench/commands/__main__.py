@@ -1,9 +1,9 @@
 """``python -m bench.commands``: the time of five commands, of shell completion, and of the start of two processes.
 
-The benchmark needs the running demo (``make demo``). Each round runs every case once with release 0.5.0 and once with
-the current code, in an order that is reversed after each round, and the figures compare the medians of the elapsed
-times. Both sides use the same Python and the same libraries, and are started without kubectl. A first round isn't
-counted, because it compiles the bytecode of both.
+The benchmark needs the running demo (``make demo``). In each case, release 0.5.0, the current code and the floor take
+turns (see `bench.earlier_release`), and the figures compare the medians of the elapsed times. All use the same Python
+and the same libraries, and are started without kubectl. The first run of each program isn't counted, because it
+compiles the bytecode.
 
 A command's floor is a script that imports only the libraries that the command can't avoid, and sends the requests that
 were recorded in one run of the command (see `bench.commands.floor`). It uses port-forwards if the command did. It
@@ -33,10 +33,11 @@ from rich.console import Console
 from rich.table import Table
 
 from bench.common import keep_part, print_figures
+from bench.earlier_release import CURRENT, find_checkout, select_code, take_turns
 from demo.quickstart import GROUP, NAMESPACE, REPLAY_NAME, SOURCE
 from e2e.support.environment import ROOT, connect
 from e2e.support.kubectl import Kubectl
-from e2e.support.releases import FIFTH, find_release_code
+from e2e.support.releases import FIFTH
 
 RESULTS: Final = ROOT / "bench" / "results" / "commands.json"
 COMMANDS: Final = {
@@ -96,9 +97,9 @@ def prepare_cases(kubectl: Kubectl, folder: Path) -> dict[str, dict[str, TimedPr
     shared = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     shared["KUBECONFIG"] = str(kubectl.kubeconfig)
     shared["PATH"] = f"{kubectl.binary.parent}{os.pathsep}{os.environ['PATH']}"
-    shared["PYTHONPYCACHEPREFIX"] = str(folder / "bytecode")
-    sources = {"release": find_release_code(FIFTH) / "operator", "current": ROOT / "operator"}
-    sides = {side: shared | {"PYTHONPATH": str(source)} for side, source in sources.items()}
+    shared["PYTHONPYCACHEPREFIX"] = str(folder / "bytecode")  # also for libraries that were installed without any
+    codes = {"release": FIFTH, "current": CURRENT}
+    sides = {side: {**shared, **select_code(code)} for side, code in codes.items()}
 
     def on_both_sides(words: Sequence[str | Path], expected: str) -> dict[str, TimedProgram]:
         return {side: TimedProgram(words, environment, expected) for side, environment in sides.items()}
@@ -116,20 +117,22 @@ def prepare_cases(kubectl: Kubectl, folder: Path) -> dict[str, dict[str, TimedPr
     for name, arguments in STARTS.items():
         starter = [sys.executable, "-c", _START, *arguments]
         # The module's path shows that each side runs its own code.
-        cases[name] = {side: TimedProgram(starter, sides[side], str(source)) for side, source in sources.items()}
+        cases[name] = {
+            side: TimedProgram(starter, sides[side], str(find_checkout(code) / "operator"))
+            for side, code in codes.items()
+        }
     return cases
 
 
 def measure_rounds(cases: Mapping[str, Mapping[str, TimedProgram]], rounds: int) -> Seconds:
-    """Run all programs once without counting, and then ``rounds`` times."""
+    """Run the programs of each case once without counting, and then ``rounds`` times in turns."""
     seconds: Seconds = {name: {side: [] for side in programs} for name, programs in cases.items()}
-    for number in range(rounds + 1):
-        print(f"round {number} of {rounds}" if number else "compiling the bytecode", flush=True)
-        for name, programs in cases.items():
-            for side in reversed(list(programs)) if number % 2 else programs:
-                elapsed = programs[side].run()
-                if number:
-                    seconds[name][side].append(round(elapsed, 4))
+    for name, programs in cases.items():
+        print(f"measuring {name}", flush=True)
+        for program in programs.values():
+            program.run()
+        for side in take_turns(list(programs), rounds):
+            seconds[name][side].append(round(programs[side].run(), 4))
     return seconds
 
 
