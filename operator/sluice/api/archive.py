@@ -30,7 +30,7 @@ from sluice.api.kubernetes import LabelSelector
 from sluice.api.maintenance import Schedule
 from sluice.api.pods import WorkerPodTemplate
 from sluice.api.standby import CANCEL_SWITCHOVER, PromotionMode, StrandedRange
-from sluice.api.topic import TopicName
+from sluice.api.topic_names import TopicName
 
 VERIFY_ANNOTATION: Final = f"{GROUP}/verify"
 """A new value in it starts a verification."""

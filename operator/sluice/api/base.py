@@ -25,6 +25,8 @@ ANNOTATE_COMMAND: Final = f"kubectl annotate --field-manager={CLI_FIELD_MANAGER}
 """The command in all advice to set an annotation. Flux removes annotations that have kubectl's own field manager."""
 PAUSED_ANNOTATION: Final = f"{GROUP}/paused"
 """``"true"`` on any object suspends its reconciliation."""
+REQUESTED_BY: Final = f"{GROUP}/requested-by"
+"""Annotation of a ReplayJob: the user who made it, as the API server authenticated them."""
 DRY_RUN_OF: Final = f"{GROUP}/dry-run-of"
 """On a dry run: the name of the ReplayJob that it stands for. Its plan doesn't warn of that ReplayJob's own copies."""
 
@@ -319,3 +321,8 @@ class Status(Model):
         description="Conditions, one of each type.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["type"]},
     )
+
+
+def list_map_keys(*keys: str) -> JsonDict:
+    """Schema extra that makes a list a map with these ``keys``, so that the API server refuses duplicates."""
+    return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": list(keys)}

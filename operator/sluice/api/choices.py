@@ -99,3 +99,51 @@ class Role(StrEnum):
 
     CONTROLLER = "controller"
     BROKER = "broker"
+
+
+class DeletionPolicy(StrEnum):
+    """Policy for the resource in Kafka when its Kubernetes object is deleted."""
+
+    RETAIN = "Retain"
+    DELETE = "Delete"
+
+
+class AuthenticationType(StrEnum):
+    """Authentication mechanism of a client. ``External``: credentials that Sluice neither has nor changes."""
+
+    TLS = "TLS"
+    SCRAM_SHA_512 = "SCRAM-SHA-512"
+    EXTERNAL = "External"
+    SERVICE_ACCOUNT = "ServiceAccount"
+    OIDC = "OIDC"
+    NONE = "None"
+
+    @property
+    def by_token(self) -> bool:
+        """Whether clients show a token that somebody else issues."""
+        return self in (AuthenticationType.SERVICE_ACCOUNT, AuthenticationType.OIDC)
+
+
+class ExternalAuthenticationType(StrEnum):
+    """Mechanism by which Sluice authenticates to an external cluster."""
+
+    TLS = "TLS"
+    SCRAM_SHA_512 = "SCRAM-SHA-512"
+    SCRAM_SHA_256 = "SCRAM-SHA-256"
+    PLAIN = "PLAIN"
+    OAUTHBEARER = "OAUTHBEARER"
+    AWS_MSK_IAM = "AWS_MSK_IAM"
+
+    @property
+    def by_token(self) -> bool:
+        """Whether Sluice authenticates with a token: OAUTHBEARER or AWS_MSK_IAM."""
+        return self in (ExternalAuthenticationType.OAUTHBEARER, ExternalAuthenticationType.AWS_MSK_IAM)
+
+
+class StartFrom(StrEnum):
+    """Start position of a group without committed offsets."""
+
+    EARLIEST = "Earliest"
+    LATEST = "Latest"
+    TIME = "Time"
+    CLIENT = "Client"

@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from pydantic import Field
-from pydantic.config import JsonDict
 
 from sluice.api.base import FreeForm, cel, rules
+from sluice.api.base import list_map_keys as list_map_keys
 from sluice.api.kubernetes import Passed, ResourceRequirements
 
 OWN_PREFIX: Final = "sluice-"
@@ -45,11 +45,6 @@ MAX_VARIABLES: Final = 100
 MAX_VOLUMES: Final = 30
 
 _PATH: Final = "(self.mountPath.endsWith('/') ? self.mountPath : self.mountPath + '/')"
-
-
-def list_map_keys(*keys: str) -> JsonDict:
-    """Schema extra that makes a list a map with these ``keys``, so that the API server refuses duplicates."""
-    return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": list(keys)}
 
 
 keyed = list_map_keys  # its released name

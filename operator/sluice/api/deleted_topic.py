@@ -12,7 +12,8 @@ from sluice.api.floor import MAX_FLOORS, Floor
 from sluice.api.former_setting import FormerSetting
 from sluice.api.kind import CLUSTER_COLUMN, Kind, printer_column
 from sluice.api.retention import AppliedRetention
-from sluice.api.topic import TopicName, TopicOrigin
+from sluice.api.topic import TopicOrigin
+from sluice.api.topic_names import TopicName
 
 RESTORE_ANNOTATION: Final = f"{GROUP}/restore"
 """On a Topic: the name of the DeletedTopic whose topic it takes back."""

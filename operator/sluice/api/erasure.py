@@ -8,10 +8,12 @@ from typing import Final
 from pydantic import Field
 
 from sluice.api.base import GROUP, ClusterReference, Model, Status, Timestamp, cel, omit_default, pattern_message, rules
+from sluice.api.erasure_terms import CopyPlace as CopyPlace
+from sluice.api.erasure_terms import ErasurePhase as ErasurePhase
 from sluice.api.former_setting import FormerSetting
 from sluice.api.kind import CLUSTER_COLUMN, Kind, printer_column
 from sluice.api.replay_approval import ReplayApproval
-from sluice.api.topic import TopicName
+from sluice.api.topic_names import TopicName
 
 SECRET_TYPE: Final = f"{GROUP}/erasure-key"
 """Type of the Secret with the key. Sluice reads and deletes no Secret of another type for an Erasure."""
@@ -49,21 +51,6 @@ class ErasureSpec(Model):
         "removes the superseded records of all keys, including recent records.",
         json_schema_extra=omit_default(),
     )
-
-
-class ErasurePhase(StrEnum):
-    """Phase of an erasure. Each phase is also the reason of the condition `Ready`."""
-
-    SEARCHING = "Searching"
-    AWAITING_APPROVAL = "AwaitingApproval"
-    COMPACTING = "Compacting"
-    VALUES_ERASED = "ValuesErased"
-    EXPIRING = "Expiring"
-    ERASED = "Erased"
-    KEY_NOT_FOUND = "KeyNotFound"
-    WRITTEN_AGAIN = "WrittenAgain"
-    NOT_ERASED = "NotErased"
-    REFUSED = "Refused"
 
 
 class ErasureMethod(StrEnum):
@@ -132,15 +119,6 @@ class Compaction(Model):
     awaited: RecordPlace | None = Field(
         default=None, description="A record with the key that Kafka hadn't removed yet when Sluice last checked."
     )
-
-
-class CopyPlace(StrEnum):
-    """The kind of place that may contain an erased key."""
-
-    TOPIC = "Topic"
-    ARCHIVE = "Archive"
-    STANDBY = "Standby"
-    OTHER = "Other"
 
 
 class Copy(Model):

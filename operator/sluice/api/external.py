@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from enum import StrEnum
 from typing import Annotated
 
 from pydantic import Field
 
 from sluice.api.base import Model, SecretKeyReference, cel, omit_default, pattern_message, rules
+from sluice.api.choices import ExternalAuthenticationType as ExternalAuthenticationType
 from sluice.api.tokens import HTTPS_URL
 
 _ExtensionValue = Annotated[
@@ -27,22 +27,6 @@ class ExternalTls(Model):
         default=None,
         description="PEM-encoded CA certificates for verifying the brokers. They replace the system's CAs. Default: the system's CAs.",
     )
-
-
-class ExternalAuthenticationType(StrEnum):
-    """Mechanism by which Sluice authenticates to an external cluster."""
-
-    TLS = "TLS"
-    SCRAM_SHA_512 = "SCRAM-SHA-512"
-    SCRAM_SHA_256 = "SCRAM-SHA-256"
-    PLAIN = "PLAIN"
-    OAUTHBEARER = "OAUTHBEARER"
-    AWS_MSK_IAM = "AWS_MSK_IAM"
-
-    @property
-    def by_token(self) -> bool:
-        """Whether Sluice authenticates with a token: OAUTHBEARER or AWS_MSK_IAM."""
-        return self in (ExternalAuthenticationType.OAUTHBEARER, ExternalAuthenticationType.AWS_MSK_IAM)
 
 
 class TokenEndpoint(Model):

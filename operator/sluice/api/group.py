@@ -9,22 +9,14 @@ from pydantic import Field
 
 from sluice.api.backpressure import NEEDS_OBJECTIVE, Backpressure, BackpressureStatus
 from sluice.api.base import ClusterReference, Model, Status, Timestamp, cel, omit_default, rules
-from sluice.api.choices import DeadLetterFormat
+from sluice.api.choices import DeadLetterFormat, DeletionPolicy
+from sluice.api.choices import StartFrom as StartFrom
 from sluice.api.group_dead_letters import DeadLetters, DeadLettersStatus
 from sluice.api.group_lag import Breach, LagExcess, LagReport, MembershipStatus, StuckPartition
 from sluice.api.group_share import SHARE_RULES, GroupType, Share
 from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
 from sluice.api.kind import CLUSTER_COLUMN, Kind, keep_cluster_rule, printer_column
-from sluice.api.topic import DeletionPolicy, TopicName
-
-
-class StartFrom(StrEnum):
-    """Start position of a group without committed offsets."""
-
-    EARLIEST = "Earliest"
-    LATEST = "Latest"
-    TIME = "Time"
-    CLIENT = "Client"
+from sluice.api.topic_names import TopicName
 
 
 class GroupOrigin(StrEnum):

@@ -7,9 +7,8 @@ from pydantic import Field
 from sluice.api.base import Model, cel, pattern_message, rules
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.record_text import RecordText
-from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.api.retention_status import Finding
-from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
+from sluice.api.topic_names import NOT_A_TOPIC_NAME, RESERVED_TOPICS, TOPIC_NAME
 
 
 class DeadLetters(Model):

@@ -11,6 +11,8 @@ from pydantic.config import JsonDict
 from sluice.api.base import GROUP, Model, Timestamp, cel, rules
 from sluice.api.company_pki import CertificateSource
 from sluice.api.duration import Duration, is_duration_in_cel, length_in_cel, milliseconds
+from sluice.api.unused_period import MOST_CLIENTS as MOST_CLIENTS
+from sluice.api.unused_period import UnusedPeriod as UnusedPeriod
 
 ROTATE_ANNOTATION: Final = f"{GROUP}/rotate"
 """On a User: a new value gives it a new login. What follows the first space is the reason, for the audit log."""
@@ -175,27 +177,11 @@ class FormerMember(Model):
     host: str = Field(description="The member's address, as the broker sees it.")
 
 
-MOST_CLIENTS: Final = 20
-
-
 class FormerClient(Model):
     """A client that has used a previous login."""
 
     address: str = Field(description="The client's address, as brokers see it.")
     last_used: Timestamp = Field(description="When the client was last connected with this login, to the minute.")
-
-
-class UnusedPeriod(Model):
-    """The time in which the brokers have reported no connection. It continues when a broker restarts."""
-
-    since: Timestamp = Field(
-        description="Start of the period, to the minute. A broker forgets its clients when it restarts, so each restart "
-        "moves the start forward by the time that the broker hadn't reported yet."
-    )
-    checked_at: Timestamp = Field(
-        description="When all brokers last reported. Updated every half hour. If a broker starts more than an hour "
-        "after the last reports, the period begins again."
-    )
 
 
 class FormerLogin(Model):

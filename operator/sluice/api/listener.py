@@ -8,10 +8,10 @@ from typing import Annotated, Final, Literal
 from pydantic import Field
 
 from sluice.api.base import Model, cel, omit_default, pattern_message, rules
+from sluice.api.choices import AuthenticationType
 from sluice.api.company_pki import ListenerCertificate
 from sluice.api.kubernetes import NetworkPolicyPeer
 from sluice.api.tokens import Oidc
-from sluice.api.user import AuthenticationType
 
 
 class ListenerType(StrEnum):

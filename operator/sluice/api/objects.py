@@ -236,24 +236,40 @@ def parse(body: Mapping[str, Any], *, to_act: bool = True, to_stop: bool = False
 
 
 def known_status(kind: Kind, body: Mapping[str, Any]) -> Status:
+    """The status of an object of any kind, as `parse_status` reads it."""
+    return parse_status(kind.status, body)
+
+
+def parse_status[StatusT: Status](model: type[StatusT], body: Body) -> StatusT:
     """Parse an object's status, and skip the parts that this release can't read.
 
     A later release may have written it before a rollback. Dropping the whole status would restart finished work.
     """
-    return read_what_is_known(kind.status, body.get("status") or {}) or kind.status()
+    return read_what_is_known(model, body.get("status") or {}) or model()
+
+
+def parse_spec[SpecT: Model](model: type[SpecT], body: Body) -> SpecT:
+    """Parse only an object's spec, to show it. Raises `InvalidSpecError` as `parse` does."""
+    spec, _ = _read_spec(model, with_source_topic(body), to_stop="deletionTimestamp" in body["metadata"])
+    return spec
 
 
 def _spec(kind: Kind, raw: Mapping[str, Any], *, to_act: bool, to_stop: bool) -> tuple[Model, tuple[str, ...]]:
+    """Parse a spec as `_read_spec` does, and reject unknown fields if they may restrict what is to be done."""
+    spec, unknown = _read_spec(kind.spec, raw, to_stop=to_stop)
+    if unknown and kind.whole and to_act and not to_stop:
+        raise InvalidSpecError(f"{', '.join(f'spec.{name}' for name in unknown)}: {OLDER_THAN_CRDS}")
+    return spec, unknown
+
+
+def _read_spec[SpecT: Model](model: type[SpecT], raw: Body, *, to_stop: bool) -> tuple[SpecT, tuple[str, ...]]:
     """Parse a spec; return it with the paths of its unknown fields.
 
     With ``to_stop``, unreadable parts are skipped, so that a deleted object can still be cleaned up in Kafka.
     """
     try:
-        spec, unknown = read(kind.spec, raw)
+        return read(model, raw)
     except ValidationError as error:
-        if to_stop and (known := read_what_is_known(kind.spec, raw)) is not None:
+        if to_stop and (known := read_what_is_known(model, raw)) is not None:
             return known, unknown_fields(error)
         raise InvalidSpecError("; ".join(problems(error))) from error
-    if unknown and kind.whole and to_act and not to_stop:
-        raise InvalidSpecError(f"{', '.join(f'spec.{name}' for name in unknown)}: {OLDER_THAN_CRDS}")
-    return spec, unknown

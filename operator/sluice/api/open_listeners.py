@@ -5,7 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp
-from sluice.api.keys import MOST_CLIENTS, UnusedPeriod
+from sluice.api.unused_period import MOST_CLIENTS, UnusedPeriod
 
 
 class OpenListenerClient(Model):

@@ -6,7 +6,7 @@ from typing import Final
 
 from pydantic import Field
 
-from sluice.api.base import FreeForm, Model, cel, rules
+from sluice.api.base import FreeForm, Model, cel, list_map_keys, rules
 from sluice.api.containers import (
     MAX_CONTAINERS,
     MAX_MOUNTS,
@@ -21,7 +21,6 @@ from sluice.api.containers import (
     PodSecurityContext,
     SecurityContext,
     Volume,
-    list_map_keys,
 )
 from sluice.api.kubernetes import Toleration, TopologySpreadConstraint
 from sluice.api.resources import WorkerResources

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from sluice.api.base import Model, cel, rules
-from sluice.api.topic import TopicName
+from sluice.api.topic_names import TopicName
 
 
 class LagHold(Model):

@@ -8,8 +8,7 @@ from pydantic import Field
 
 from sluice.api.base import Model, Timestamp, cel, pattern_message, rules
 from sluice.api.choices import DeadLetterFormat
-from sluice.api.replay_target import RESERVED_TOPICS
-from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
+from sluice.api.topic_names import NOT_A_TOPIC_NAME, RESERVED_TOPICS, TOPIC_NAME
 
 
 class OnUnroutable(StrEnum):

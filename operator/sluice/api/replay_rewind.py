@@ -10,7 +10,7 @@ from pydantic import Field
 from sluice.api.base import Model, Timestamp, cel, omit_default, pattern_message, rules
 from sluice.api.choices import OnExpired
 from sluice.api.group_snapshots import SnapshotAt
-from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
+from sluice.api.topic_names import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 RESERVED_GROUPS: Final = "sluice-"
 """Prefix of Sluice's own groups. Moving the positions of a copy would duplicate records."""

@@ -12,7 +12,7 @@ from sluice.api.objects import with_source_topic as with_source_topic  # release
 from sluice.api.replay_positions import MOST_POSITIONS, DeadLetterPosition
 from sluice.api.replay_range import ORDERED, End, Range, Start
 from sluice.api.replay_target import MAX_TOPICS
-from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
+from sluice.api.topic_names import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 _ONE_OR_SEVERAL: Final = (
     "source needs exactly one of the fields topic, topics (for several topics) and deadLettersOf (in a Redrive): set "

@@ -8,11 +8,10 @@ from typing import Final
 from pydantic import Field, model_validator
 
 from sluice.api.base import ClusterReference, Model, cel, pattern_message, rules
-from sluice.api.schema import SchemaId
-from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
+from sluice.api.schema_id import SchemaId
+from sluice.api.topic_names import NOT_A_TOPIC_NAME, TOPIC_NAME
+from sluice.api.topic_names import RESERVED_TOPICS as RESERVED_TOPICS
 
-RESERVED_TOPICS: Final = ("__", "sluice-")
-"""Prefixes of Kafka's and Sluice's own topics, such as the ledger. No replay may have such a topic as its target."""
 _EXPLICIT_NEEDS: Final = (
     "target.partitioning Explicit needs either target.partition (one for all records) or target.partitions (one for "
     "each source partition). With any other partitioning, leave both out"

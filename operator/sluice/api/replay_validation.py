@@ -9,8 +9,7 @@ from pydantic import Field
 from sluice.api.base import Model, cel, pattern_message, rules
 from sluice.api.choices import OnInvalid
 from sluice.api.record_text import RecordText
-from sluice.api.replay_target import RESERVED_TOPICS
-from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
+from sluice.api.topic_names import NOT_A_TOPIC_NAME, RESERVED_TOPICS, TOPIC_NAME
 
 
 class Samples(StrEnum):

@@ -9,7 +9,7 @@ from pydantic import AfterValidator, BeforeValidator, Field
 
 from sluice.api.base import GROUP, ClusterReference, Model, Status, Timestamp, cel, pattern_message, rules
 from sluice.api.kind import CLUSTER_COLUMN, Kind, printer_column
-from sluice.api.topic import TopicName
+from sluice.api.topic_names import TopicName
 
 RELEASE_ANNOTATION: Final = f"{GROUP}/release"
 """Annotation that releases the hold; its value is the reason. Admission checks the user's permission to set it."""

@@ -9,6 +9,7 @@ from pydantic import Field
 
 from sluice.api.base import Model, cel, omit_default, pattern_message, rules
 from sluice.api.choices import Framing, SchemaFormat
+from sluice.api.schema_id import SchemaId as SchemaId
 
 MAX_SCHEMA: Final = 100_000
 """Characters. It goes, escaped, into a record of the ledger and into a ConfigMap, which both take a megabyte."""
@@ -19,7 +20,6 @@ MAX_VERSIONS: Final = 200
 
 Definition = Annotated[str, Field(min_length=1, max_length=MAX_SCHEMA)]
 ImportedFile = Annotated[str, Field(min_length=1, max_length=MAX_WITH_IMPORTS)]
-SchemaId = Annotated[int, Field(ge=0, le=2**31 - 1)]
 SchemaGuid = Annotated[
     str,
     Field(

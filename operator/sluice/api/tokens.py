@@ -6,8 +6,7 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from sluice.api.base import Model, SecretKeyReference, Timestamp, omit_default, pattern_message
-from sluice.api.containers import list_map_keys
+from sluice.api.base import Model, SecretKeyReference, Timestamp, list_map_keys, omit_default, pattern_message
 
 HTTPS_URL: Final = r"^https://[a-zA-Z0-9._:\[\]-]+(/[!-~]*)?$"
 LONGEST_SUBJECT: Final = 255

@@ -22,6 +22,7 @@ from sluice.api.base import (
     pattern_message,
     rules,
 )
+from sluice.api.choices import DeletionPolicy as DeletionPolicy
 from sluice.api.choices import Delivery, Partitioner
 from sluice.api.duration import Duration
 from sluice.api.floor import MAX_FLOORS, Floor
@@ -30,15 +31,12 @@ from sluice.api.replay_policy import ReplayPolicy
 from sluice.api.retention import TRIMMING_KEYS, AppliedRetention, TopicRetention
 from sluice.api.retention_status import RetentionWatch, Shortening
 from sluice.api.schema import SchemaStatus, TopicSchema
+from sluice.api.topic_names import NOT_A_TOPIC_NAME as NOT_A_TOPIC_NAME
+from sluice.api.topic_names import TOPIC_NAME as TOPIC_NAME
+from sluice.api.topic_names import TopicName as TopicName
 from sluice.api.topic_settings import normalize_settings
 from sluice.api.topic_verification import TopicVerification
 
-TOPIC_NAME: Final = r"^(\.{0,2}[a-zA-Z0-9_-]|\.{3})[a-zA-Z0-9._-]*$"
-"""Topic names that Kafka allows: these characters, but not . or .. alone."""
-NOT_A_TOPIC_NAME: Final = (
-    "isn't a name that Kafka allows: use only letters, digits and the characters "
-    '"." "_" "-", and neither "." nor ".." alone'
-)
 DEFAULT_PARTITIONS: Final = 1
 DEFAULT_REPLICAS: Final = 3
 """Of a topic that is made, unless its spec says another number."""
@@ -58,22 +56,6 @@ _MIN_ISR: Final = "self.config['min.insync.replicas']"
 """As CEL sees it: a number or a text."""
 TopicSettings = Annotated[dict[str, ConfigValue], AfterValidator(normalize_settings)]
 """Settings of a topic, which are read into Kafka's notation."""
-TopicName = Annotated[
-    str,
-    Field(
-        min_length=1,
-        max_length=249,
-        pattern=TOPIC_NAME,
-        json_schema_extra=pattern_message(f"the name of a topic {NOT_A_TOPIC_NAME}"),
-    ),
-]
-
-
-class DeletionPolicy(StrEnum):
-    """Policy for the resource in Kafka when its Kubernetes object is deleted."""
-
-    RETAIN = "Retain"
-    DELETE = "Delete"
 
 
 class TopicOrigin(StrEnum):

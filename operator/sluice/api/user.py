@@ -19,6 +19,7 @@ from sluice.api.base import (
     pattern_message,
     rules,
 )
+from sluice.api.choices import AuthenticationType as AuthenticationType
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, FormerLogin, Login, NextLogin, UserKeys
 from sluice.api.kind import CLUSTER_COLUMN, Kind, keep_cluster_rule, printer_column
 from sluice.api.restarts import MOST_WORKLOADS, Restart, RestartWindow, WorkloadName
@@ -26,22 +27,6 @@ from sluice.api.tokens import LONGEST_SUBJECT, UserTokens
 
 USER_NAME: Final = "^[a-zA-Z0-9._-]{1,64}$"
 """Names of principals that Sluice makes credentials for."""
-
-
-class AuthenticationType(StrEnum):
-    """Authentication mechanism of a client. ``External``: credentials that Sluice neither has nor changes."""
-
-    TLS = "TLS"
-    SCRAM_SHA_512 = "SCRAM-SHA-512"
-    EXTERNAL = "External"
-    SERVICE_ACCOUNT = "ServiceAccount"
-    OIDC = "OIDC"
-    NONE = "None"
-
-    @property
-    def by_token(self) -> bool:
-        """Whether clients show a token that somebody else issues."""
-        return self in (AuthenticationType.SERVICE_ACCOUNT, AuthenticationType.OIDC)
 
 
 class UserOrigin(StrEnum):

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from sluice.api.base import API_VERSION
-from sluice.api.external import ExternalAuthenticationType
+from sluice.api.choices import ExternalAuthenticationType
 from sluice.api.objects import Body, Key
 from sluice.browse.permitted_reads import get_if_permitted
 from sluice.browse.session import NoUserError

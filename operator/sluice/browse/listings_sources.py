@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, ready_condition
-from sluice.browse.holds import VisibleHolds, read_holds
 from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import KafkaSession, is_denied
 from sluice.kafka.admin.client import KafkaAdmin
@@ -24,6 +23,7 @@ from sluice.plan.ownership import name_in_kafka
 from sluice.plan.text import name_items
 
 if TYPE_CHECKING:
+    from sluice.browse.holds import VisibleHolds
     from sluice.kube.client import Kube
 
 OBJECTS_ALONE: Final = ", so only the information in Kubernetes is shown"
@@ -70,6 +70,8 @@ class ListingSources:
 
     async def list_holds(self) -> VisibleHolds:
         """The RetentionHolds of the cluster's topics. With credentials from a file and no cluster, none are known."""
+        from sluice.browse.holds import VisibleHolds, read_holds  # late: it loads the models of holds and topics
+
         if self._kube is None or self._cluster is None:
             return VisibleHolds((), is_complete=False)
         return await read_holds(self._kube, self._namespace, [self._cluster])

@@ -13,7 +13,8 @@ from typing import Any, Final
 import typer
 
 from sluice.api.base import API_VERSION, ConditionType
-from sluice.api.erasure import SECRET_KEY, SECRET_TYPE, ErasurePhase
+from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
+from sluice.api.erasure_terms import ErasurePhase
 from sluice.api.objects import Erasure, find_condition, has_true_condition, parse
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.plan_review import ApprovalFlags, approve_plan, format_description

@@ -11,10 +11,10 @@ import typer
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ReplayJob, cluster_key
-from sluice.api.replay import Mode
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_positions import MOST_POSITIONS, DeadLetterPosition
 from sluice.api.replay_range import From
+from sluice.api.replay_spec import Mode
 from sluice.cli.group_redrive import print_tail_commands
 from sluice.cli.group_replay import find_group, find_refusal, follow_replay, place_job, print_refusal
 from sluice.cli.kubernetes import get_resource, with_kubernetes

@@ -7,8 +7,9 @@ from dataclasses import replace
 from typing import Any
 
 from sluice.api.objects import ConsumerGroup, ReplayJob
-from sluice.api.replay import ENDED, Ordering
+from sluice.api.replay import ENDED
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_spec import Ordering
 from sluice.cli.replay.create import ReplayFlags
 from sluice.plan.replay.planning.redrive_start_offsets import name_takers
 

@@ -17,7 +17,7 @@ from sluice.browse.listings_groups import read_group_rows
 from sluice.browse.listings_sources import ListingSources, index_by_kafka_name
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, NamedUser, find_named_user, open_session
-from sluice.cli.browse.listing_output import format_groups
+from sluice.cli.browse.group_table import format_groups
 from sluice.cli.browse.listing_session import Printout, print_or_watch
 from sluice.cli.kubernetes import current_namespace, open_kubernetes, require_namespace
 from sluice.cli.printing import format_fields, format_output, format_table, join_sections
@@ -34,7 +34,7 @@ from sluice.plan.doctor.open_listeners import read_open_listeners
 from sluice.plan.doctor.rebalance_advice import diagnose_imbalance
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_duration
-from sluice.plan.user.open_listener_use import describe_listener_use
+from sluice.plan.user.open_listener_messages import describe_listener_use
 
 LAG_SECONDS: Final = 5.0
 """Time that Kafka has to tell the lag of all groups."""

@@ -10,10 +10,11 @@ from typing import Final
 import typer
 
 from sluice.api.base import PAUSED_ANNOTATION, ConditionType
+from sluice.api.choices import AuthenticationType
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION
 from sluice.api.objects import Cluster, User, find_condition
 from sluice.api.restarts import RestartState
-from sluice.api.user import AuthenticationType, UserOrigin
+from sluice.api.user import UserOrigin
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.cli.revoke_deleted_user import end_grace, read_user_cluster
 from sluice.cli.usage_errors_and_suggestions import print_failure

@@ -13,12 +13,11 @@ from typing import Any, Final
 
 import kopf
 
-from sluice.api.base import GROUP
+from sluice.api.base import GROUP, REQUESTED_BY
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.admission_of_request_annotations import annotations_of
 from sluice.plan.admission_verdict import AdmissionVerdict
-from sluice.plan.approval import REQUESTED_BY
 
 INVALID: Final = 422
 FORBIDDEN: Final = 403

@@ -8,7 +8,7 @@ from typing import Any
 
 import kopf
 
-from sluice.api.base import GROUP, VERSION
+from sluice.api.base import GROUP, REQUESTED_BY, VERSION
 from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.erasure import ERASURE
 from sluice.api.kind import Kind
@@ -27,7 +27,6 @@ from sluice.plan.admission_of_request_annotations import annotations_of, find_ef
 from sluice.plan.approval import (
     APPROVED_BY,
     GLASS_BROKEN_BY,
-    REQUESTED_BY,
     claim_annotation,
     explain_refused_claim,
     plan_hash,

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
-from sluice.api.external import ExternalAuthenticationType
+from sluice.api.choices import ExternalAuthenticationType
 from sluice.kafka.settings import ConnectionSettings
 
 _USERNAME: Final = re.compile(rb'\busername="([^"]+)"')

@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from sluice.api.resources import parse_quantity
+from sluice.api.quantity import parse_quantity
 
 _QUANTITIES: Final = frozenset({"requests", "limits"})
 """Fields whose values are quantities."""

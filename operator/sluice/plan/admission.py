@@ -19,19 +19,9 @@ from pydantic import ValidationError
 from sluice.api.archive import ArchiveSpec
 from sluice.api.base import ClusterReference, Model, problems
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.objects import (
-    KINDS,
-    Body,
-    Cluster,
-    DeletedTopic,
-    Key,
-    Resource,
-    cluster_key,
-    key_of,
-    ready_condition,
-)
+from sluice.api.objects import KINDS, Body, Cluster, DeletedTopic, Key, Resource, cluster_key, key_of, ready_condition
 from sluice.api.reading import breaks_own_rules, read, read_what_is_known
-from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.api.topic import TopicSpec, TopicStatus
 from sluice.api.user import UserSpec

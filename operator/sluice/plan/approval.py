@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from pydantic import TypeAdapter, ValidationError
 
-from sluice.api.base import ANNOTATE_COMMAND, GROUP, Model
+from sluice.api.base import ANNOTATE_COMMAND, GROUP, REQUESTED_BY, Model
 from sluice.api.kind import Kind
 from sluice.api.objects import Cluster
 from sluice.api.replay import REPLAY_JOB
@@ -22,8 +22,6 @@ from sluice.api.replay_approval import Approver, BrokenGlass, ReplayApproval
 from sluice.api.replay_policy import ReplayPolicy
 from sluice.plan.text import format_count
 
-REQUESTED_BY: Final = f"{GROUP}/requested-by"
-"""Annotation of a ReplayJob: the user who made it, as the API server authenticated them."""
 APPROVED_BY: Final = f"{GROUP}/approved-by"
 """Annotation with the record of approvals: JSON, a list of `RecordedApproval`."""
 GLASS_BROKEN_BY: Final = f"{GROUP}/glass-broken-by"

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from typing import Final
 
 from sluice.api.capabilities import Capability, CapabilityStatus, Works
-from sluice.api.external import ExternalAuthenticationType
+from sluice.api.choices import ExternalAuthenticationType
 from sluice.api.objects import Cluster
 from sluice.plan.required_kafka_requests import NEEDS, READING_SETTINGS, FeatureNeeds, KafkaOffer, find_lack
 

@@ -20,7 +20,7 @@ from pydantic import ValidationError
 
 from sluice.api.base import problems
 from sluice.api.objects import KINDS, AnyResource, Body, InvalidSpecError, Key, cluster_key, clusters_of, key_of, parse
-from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.admission import ClusterView, check_topic_schema, has_new_schema, list_refusals
 from sluice.plan.admission_lookups import (
     LOOKUPS,

@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from sluice.api.erasure import CopyPlace
+from sluice.api.erasure_terms import CopyPlace
 from sluice.api.group_lag import LagExcess, LagLimit
 
 _LAG_EXCESS: Final = re.compile(

@@ -11,14 +11,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from sluice.api.choices import Delivery
+from sluice.api.choices import AuthenticationType, Delivery
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import MILLISECONDS, count_days, find_ambiguous_durations, milliseconds
 from sluice.api.objects import KINDS, OLDER_THAN_CRDS, Cluster, DeletedTopic, Resource
 from sluice.api.reading import read_what_is_known
 from sluice.api.topic import DEFAULT_REPLICAS
 from sluice.api.topic_settings import normalize_settings
-from sluice.api.user import AuthenticationType
 from sluice.plan.cluster.broker_config import dynamic_config
 from sluice.plan.cluster.listener_spellings import find_foreign_spellings
 from sluice.plan.cluster.listeners import listener_problem

@@ -15,9 +15,8 @@ from confluent_kafka import Producer
 
 from e2e.support import kafka as clients
 from e2e.support.waiting import PATIENCE
-from sluice.api.base import API_VERSION
+from sluice.api.base import API_VERSION, REQUESTED_BY
 from sluice.api.objects import Key
-from sluice.plan.approval import REQUESTED_BY
 from tests.integration.argo_cd.application import Application, list_health
 from tests.integration.support.commands import sluice
 from tests.integration.support.replay import KEEP, arrived, fill

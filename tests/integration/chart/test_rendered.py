@@ -14,12 +14,13 @@ import yaml
 
 from e2e.cluster.embedded import binaries
 from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION
+from sluice.api.base import REQUESTED_BY
 from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.api.objects import KINDS
 from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.engine.runtime.settings import Settings
 from sluice.handlers.owned_objects import OWNED
-from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, REQUESTED_BY, ApprovalVerb
+from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, ApprovalVerb
 from sluice.plan.replay.suspend_resume_cancel import STEERED_BY
 from sluice.versions import KAFKA_VERSIONS
 from tests.support.helm import CHART, KUBE_VERSION, Body, Helm, HelmError, Values

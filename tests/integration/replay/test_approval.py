@@ -14,13 +14,13 @@ from confluent_kafka import Consumer
 
 from e2e.cluster.embedded import binaries
 from e2e.support.waiting import PATIENCE
-from sluice.api.base import API_VERSION
+from sluice.api.base import API_VERSION, REQUESTED_BY
 from sluice.api.objects import Key
 from sluice.journal.audit import TOPIC as AUDIT
 from sluice.journal.audit import AuditLog
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, InvalidError, KubeError
-from sluice.plan.approval import APPROVED_BY, REQUESTED_BY
+from sluice.plan.approval import APPROVED_BY
 from tests.integration.support.admission import admission, people
 from tests.integration.support.approvals import Place
 from tests.integration.support.groups import produce, topic

@@ -11,10 +11,11 @@ from typing import Any
 import kopf
 import pytest
 
+from sluice.api.base import REQUESTED_BY
 from sluice.handlers import admission
 from sluice.handlers.approvals import check_approver, guard_restore, record_control_user
 from sluice.kube.errors import UnavailableError
-from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, REQUESTED_BY
+from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY
 from sluice.plan.replay.suspend_resume_cancel import STEERED_BY
 from tests.unit.handlers.access_reviews import AccessReviews
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 
 from sluice.browse.listings import describe_topic, list_groups, list_topics
+from sluice.cli.browse.group_table import format_groups, format_number, list_trouble_reasons, name_owner
 from sluice.cli.browse.listing_session import ListingTarget, run_listing
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.printing import format_fields, format_table, join_sections
-from sluice.plan.browse.group_views import GroupListing, GroupRow, TopicLag
-from sluice.plan.browse.object_views import ObjectSummary
+from sluice.plan.browse.group_views import GroupListing
 from sluice.plan.browse.topic_views import TopicDetails, TopicListing, TopicRow
 from sluice.plan.text import format_bytes, format_count, join_some
 from sluice.plan.times import format_duration
@@ -36,8 +36,8 @@ def _format_topics(listing: TopicListing) -> str:
         headings.append("HELD BY")
     rows = []
     for topic in listing.topics:
-        cells = [topic.name, topic.partitions, topic.replicas, _number(topic.offsets), _size(topic.bytes)]
-        cells.append(_name(topic.object))
+        cells = [topic.name, topic.partitions, topic.replicas, format_number(topic.offsets), _size(topic.bytes)]
+        cells.append(name_owner(topic.object))
         if has_holds:
             cells.append(join_some([hold.label for hold in topic.holds]) or "-")
         rows.append([*cells, _list_faults(topic)])
@@ -82,10 +82,10 @@ def _list_topic_fields(details: TopicDetails) -> list[tuple[str, str | None]]:
     fields = [
         ("Topic", topic.name),
         ("Cluster", details.cluster),
-        ("Object", _name(topic.object)),
-        ("Partitions", _number(topic.partitions)),
-        ("Replicas", _number(topic.replicas)),
-        ("Offsets", _number(topic.offsets) or "unknown"),
+        ("Object", name_owner(topic.object)),
+        ("Partitions", format_number(topic.partitions)),
+        ("Replicas", format_number(topic.replicas)),
+        ("Offsets", format_number(topic.offsets) or "unknown"),
         ("Size", _size(topic.bytes) or "unknown"),
         ("Schema", ", ".join(f"{name} {value}" for name, value in about.items() if value is not None)),
         *(("Held by", hold.describe()) for hold in topic.holds),
@@ -134,30 +134,6 @@ def _explain_setting(name: str, value: str | None) -> str | None:
     return f"{value} ({format_bytes(int(value))})" if name.endswith(".bytes") else value
 
 
-def format_groups(groups: Iterable[GroupRow], topic: str | None = None) -> str:
-    """The table of groups, with their whole lag, or with that in one topic."""
-    rows = (
-        (
-            group.name,
-            group.state,
-            group.members,
-            _format_group_lag(group, topic),
-            _number(group.dead_letters.waiting) if group.dead_letters else "-",
-            _name(group.object),
-            ", ".join(_list_reasons(group.object)),
-        )
-        for group in groups
-    )
-    return format_table(("GROUP", "STATE", "MEMBERS", "LAG", "DEAD LETTERS", "OBJECT", "TROUBLE"), rows, wrap_last=True)
-
-
-def _format_group_lag(group: GroupRow, topic: str | None) -> str | None:
-    for consumed in group.topics:
-        if consumed.topic == topic:
-            return _lag(consumed)
-    return _lag(group) if group.topics else None
-
-
 def _note_hidden(count: int, shown: tuple[object, ...], noun: str) -> tuple[str, ...]:
     notes = []
     if count > len(shown):
@@ -174,16 +150,7 @@ def _list_faults(topic: TopicRow) -> str:
         f"{topic.offline} without a leader": topic.offline,
         f"{topic.under_replicated} under-replicated": topic.under_replicated,
     }
-    return ", ".join([*filter(faults.get, faults), *_list_reasons(topic.object)])
-
-
-def _list_reasons(owner: ObjectSummary | None) -> list[str]:
-    return [trouble.reason for trouble in owner.troubles] if owner else []
-
-
-def _lag(row: GroupRow | TopicLag) -> str | None:
-    """A lag as a number. If that of some partitions is unknown, it is at least that of the rest."""
-    return f">={row.known_lag:,}" if row.lag is None and row.known_lag else _number(row.lag)
+    return ", ".join([*filter(faults.get, faults), *list_trouble_reasons(topic.object)])
 
 
 def _hosts(hosts: tuple[str, ...]) -> str:
@@ -193,14 +160,6 @@ def _hosts(hosts: tuple[str, ...]) -> str:
     if not named:
         return "yes"
     return f"yes, except from {named}" if "*" in hosts else f"from {named}"
-
-
-def _name(owner: ObjectSummary | None) -> str:
-    return "-" if owner is None else f"{owner.namespace}/{owner.name}"
-
-
-def _number(number: int | None) -> str | None:
-    return None if number is None else f"{number:,}"
 
 
 def _size(size: int | None) -> str | None:

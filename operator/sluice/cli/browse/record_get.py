@@ -9,9 +9,9 @@ from typing import NamedTuple
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.single_record import read_record
 from sluice.cli.browse.connect import Connected, connect
+from sluice.cli.browse.dead_letter_decoder import DeadLetterDecoder
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.record_output import RecordPrinter
-from sluice.cli.browse.record_tail import DeadLetterDecoder
 from sluice.cli.printing import INCOMPLETE, print_note
 from sluice.cli.usage_errors_and_suggestions import fail, read_name
 from sluice.plan.browse.missing_record import MissingRecord, MissingRecordCause

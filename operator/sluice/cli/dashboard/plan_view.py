@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from sluice.api.objects import ReplayJob, cluster_key
-from sluice.api.replay import Mode
+from sluice.api.replay_spec import Mode
 from sluice.cli.replay.plan_output import estimate_lines
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import selects_unevaluated

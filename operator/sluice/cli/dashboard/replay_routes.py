@@ -11,12 +11,13 @@ from typing import Any, Final, Literal
 
 from aiohttp import web
 
-from sluice.api.base import API_VERSION, DRY_RUN_OF, ConditionType
+from sluice.api.base import API_VERSION, DRY_RUN_OF, REQUESTED_BY, ConditionType
 from sluice.api.choices import ExpressionProblem
 from sluice.api.objects import InvalidSpecError, ReplayJob, find_condition, parse
 from sluice.api.reasons import Reason
-from sluice.api.replay import Mode, ReplayPhase
+from sluice.api.replay import ReplayPhase
 from sluice.api.replay_progress import ProblemRecords
+from sluice.api.replay_spec import Mode
 from sluice.browse.session import BrowseError
 from sluice.cli.dashboard.object_routes import list_where_allowed
 from sluice.cli.dashboard.plan_view import view_plan
@@ -33,7 +34,7 @@ from sluice.cli.replay.plan_output import describe_ready
 from sluice.cli.replay.watch import describe_final_counts, describe_progress, is_replay_over
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.plan.approval import REQUESTED_BY, read_approvals
+from sluice.plan.approval import read_approvals
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import describe_example
 from sluice.plan.replay.position.expression_problems import describe_cause

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable
 
 from sluice.api.choices import Role
-from sluice.api.cluster import NodeStatus
+from sluice.api.cluster_status import NodeStatus
 from sluice.api.node_requests import DRAIN_ANNOTATION, DrainState, NodeDrain, format_drain, parse_drain
 from sluice.api.objects import Cluster
 from sluice.api.placement import Transfer

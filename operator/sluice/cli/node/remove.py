@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 from sluice.api.choices import Role
-from sluice.api.cluster import NodeStatus
+from sluice.api.cluster_status import NodeStatus
 from sluice.api.node_pool import NodePool
 from sluice.api.node_requests import DRAIN_ANNOTATION
 from sluice.api.objects import Cluster

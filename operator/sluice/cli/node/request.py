@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 import typer
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
-from sluice.api.cluster import NodeStatus
+from sluice.api.cluster_status import NodeStatus
 from sluice.api.node_pool import NodePool
 from sluice.api.objects import Cluster, find_condition, parse
 from sluice.cli.kubernetes import get_resource, wait_for_resource

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sluice.api.cluster import NodeStatus
+from sluice.api.cluster_status import NodeStatus
 from sluice.api.node_restart import RESTART_ANNOTATION, RESTART_BY, NodeRestartState, RequestedRestart, parse_restart
 from sluice.api.objects import Cluster
 from sluice.cli.kubernetes import new_request_token, with_kubernetes

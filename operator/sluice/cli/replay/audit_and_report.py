@@ -19,9 +19,10 @@ from typing import Any, Final, NamedTuple
 
 import typer
 
-from sluice.api.base import API_VERSION
+from sluice.api.base import API_VERSION, REQUESTED_BY
 from sluice.api.objects import ReplayJob, parse
-from sluice.api.replay import Mode, ReplayPhase
+from sluice.api.replay import ReplayPhase
+from sluice.api.replay_spec import Mode
 from sluice.browse.cluster_and_topic_lookup import locate_cluster, parse_key
 from sluice.browse.credentials import open_session_as
 from sluice.browse.session import BrowseError, KafkaSession
@@ -39,7 +40,6 @@ from sluice.journal.audit_entries import REPLAY_FACTS
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
-from sluice.plan.approval import REQUESTED_BY
 from sluice.plan.browse.audited_plans import describe_audited_plan
 from sluice.plan.browse.terminal_escaping import escape_controls, quote_text
 from sluice.plan.plan_description import PlanFact

@@ -12,7 +12,8 @@ import typer
 
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import ReplayJob
-from sluice.api.replay import ENDED, Mode, ReplayPhase
+from sluice.api.replay import ENDED, ReplayPhase
+from sluice.api.replay_spec import Mode
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.cli.plan_review import ApprovalFlags, approve_plan
 from sluice.cli.replay.plan_output import describe_ready, format_plan

@@ -16,7 +16,8 @@ from pydantic import ValidationError
 
 from sluice.api.base import API_VERSION, ConditionType, problems
 from sluice.api.objects import ConsumerGroup, ReplayJob, find_condition
-from sluice.api.replay import ReplayJobSpec, ReplayPhase
+from sluice.api.replay import ReplayPhase
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output, print_note
 from sluice.cli.replay.dry_run_replacement import create_replacing_dry_run

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from sluice.api.choices import DeadLetterFormat, ExpressionProblem, Framing
 from sluice.api.objects import ReplayJob
-from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_progress import ProblemRecords, ReplayProgress
 from sluice.api.replay_range import From
 from sluice.api.replay_selection import Selection
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.usage_errors_and_suggestions import list_place_flags
 from sluice.plan.browse.shell_quoting import join_for_shell
 from sluice.plan.browse.terminal_escaping import escape_controls

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from sluice.api.base import API_VERSION
-from sluice.api.objects import Body, InvalidSpecError, clusters_of, key_of, parse, ready_condition
-from sluice.api.replay import Mode, ReplayJobSpec, ReplayPhase
+from sluice.api.base import API_VERSION, REQUESTED_BY
+from sluice.api.objects import Body, InvalidSpecError, clusters_of, key_of, parse_spec, ready_condition
+from sluice.api.replay_phase import ReplayPhase
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import require_namespace, with_kubernetes
 from sluice.cli.printing import format_output, format_table, print_note
 from sluice.kube.client import Kube
-from sluice.plan.approval import REQUESTED_BY
 from sluice.plan.text import join_some
 
 _HEADINGS: Final = ("NAME", "CREATED", "MODE", "SOURCE", "TARGET", "PHASE", "RECORDS", "REQUESTED BY")
@@ -71,7 +71,7 @@ def _summarize_replay(body: Body) -> dict[str, Any]:
 def _name_subjects(body: Body) -> dict[str, Any]:
     """The group and the topics of a replay. They are unknown if this version can't read the spec."""
     try:
-        spec: ReplayJobSpec = parse(body, to_act=False).spec
+        spec = parse_spec(ReplayJobSpec, body)
     except InvalidSpecError as error:
         print_note(f"{key_of(body)} can't be read by this version: {error}")
         return {"group": None, "sources": None, "targets": None}

@@ -12,9 +12,9 @@ from typing import Final
 
 from sluice.api.base import ClusterReference
 from sluice.api.objects import ReplayJob
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_estimate import MigratedRecord
 from sluice.api.replay_plan import PartitionRange, ReplayPlan, TopicPlan
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.browse.reading import PartitionSpan, read_batches
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.session import BrowseError, KafkaSession

@@ -17,15 +17,12 @@ import typer
 from sluice.api.base import DRY_RUN_OF, ConditionType
 from sluice.api.objects import ReplayJob, find_condition, has_true_condition, parse
 from sluice.api.reasons import Reason
-from sluice.api.replay import ENDED, Mode, ReplayJobSpec
+from sluice.api.replay import ENDED
 from sluice.api.replay_rewind import Rewind
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import get_resource
 from sluice.cli.replay.flag_names import add_flag_names
-from sluice.cli.replay.plan_output import (
-    describe_ready,
-    format_plan,
-    list_plan_warnings,
-)
+from sluice.cli.replay.plan_output import describe_ready, format_plan, list_plan_warnings
 from sluice.cli.replay.watch import is_finished_dry_run
 from sluice.cli.usage_errors_and_suggestions import fail, is_interactive
 from sluice.kube.client import Kube

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, Final
 
-from sluice.api.topic import TOPIC_NAME
+from sluice.api.topic_names import TOPIC_NAME
 from sluice.plan.browse.positions import looks_like_time_of_day, parse_position
 from sluice.plan.replay_range_parsing import OFFSET
 

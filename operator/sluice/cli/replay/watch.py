@@ -10,7 +10,8 @@ import typer
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import ReplayJob, find_condition
-from sluice.api.replay import ENDED, Mode, ReplayPhase, Wanted
+from sluice.api.replay import ENDED, ReplayPhase, Wanted
+from sluice.api.replay_spec import Mode
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import print_lines
 from sluice.cli.progress import ProgressBar

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult
 from sluice.api.objects import Cluster, Erasure
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.approval import REQUESTED_BY
 from sluice.plan.erasure.archives import describe_archive, describe_result, list_hidden
 from sluice.plan.erasure.results import describe_found_records
 from sluice.plan.times import format_time

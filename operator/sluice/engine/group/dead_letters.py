@@ -46,10 +46,10 @@ from sluice.plan.group.dead_letters import (
     EndsAtTime,
     Offsets,
     WaitingLetters,
-    explain_hidden_records,
     failure_reason,
     rank_reasons,
 )
+from sluice.plan.group.hidden_records import explain_hidden_records
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.oldest_dead_letter import MOST_SEARCHED, OldestSearch
 from sluice.plan.group.start_positions import group_id, partitions_of

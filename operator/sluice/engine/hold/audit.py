@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.objects import Cluster, RetentionHold
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.audited_holds import POLICIES
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.approval import REQUESTED_BY
 from sluice.plan.hold.release import HoldEnd
 from sluice.plan.text import name_items
 from sluice.plan.topic.requesters import NOT_RECORDED

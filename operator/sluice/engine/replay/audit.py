@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any, Final
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode, ReplayJobSpec, ReplayPhase, ReplayProgress
 from sluice.api.replay_pace import in_words
@@ -20,7 +21,7 @@ from sluice.journal.audit import AuditLog
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.approval import REQUESTED_BY, broken_glass, read_approvals
+from sluice.plan.approval import broken_glass, read_approvals
 from sluice.plan.replay.planning.target import destination_cluster, origin_prefix
 from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
 from sluice.plan.replay.suspend_resume_cancel import ControlAct, find_control_entry, pace_digest

@@ -7,6 +7,7 @@ from contextlib import aclosing
 from dataclasses import dataclass, replace
 from typing import Any
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.objects import Archive, Cluster, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
@@ -24,7 +25,7 @@ from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.topic_policies import approvals_for, find_at_most_once_topics
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
-from sluice.plan.approval import REQUESTED_BY, decide_approval
+from sluice.plan.approval import decide_approval
 from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.archive.incomplete_archives import REPEAT_REQUESTS
 from sluice.plan.archive.open_transaction_delays import refer_to_unaffected_point

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.reasons import Reason
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.standby import Promotion, PromotionMode, StandbyState
@@ -22,7 +23,6 @@ from sluice.engine.standby.topics import look_for_other_writers
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
-from sluice.plan.approval import REQUESTED_BY
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan
 from sluice.plan.standby.deadline import compute_deadline_ms

@@ -7,9 +7,9 @@ from typing import Any, Final
 
 from sluice.api.base import Model
 from sluice.api.erasure import ErasurePlan
-from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_rewind import RewindStatus
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import Promotion, PromotionMode
 from sluice.plan.erasure.description import describe_erasure_plan

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Final, cast
+from typing import Final
 
 from sluice.api.certificates import NOUNS, Subject
-from sluice.api.cluster import MESSAGING_CLUSTER, ListenerStatus, MessagingClusterStatus, NodeStatus
+from sluice.api.cluster_status import ListenerStatus, MessagingClusterStatus, NodeStatus
 from sluice.api.node_requests import DrainState
 from sluice.api.node_restart import NodeRestartState
-from sluice.api.objects import Body, known_status
+from sluice.api.objects import Body, parse_status
 from sluice.api.storage_status import BrokerStorage
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, summarise_object
 from sluice.plan.browse.standby_view import StandbySummary, summarise_standby
@@ -73,7 +73,7 @@ class ClusterSummary(JsonView):
 
 def summarise_cluster(body: Body, now: datetime, ca_expires: datetime | None = None) -> ClusterSummary:
     """Summarise a MessagingCluster. ``ca_expires`` counts without ``spec.keys``, where the status doesn't list it."""
-    status = cast("MessagingClusterStatus", known_status(MESSAGING_CLUSTER, body))
+    status = parse_status(MessagingClusterStatus, body)
     spec = body.get("spec") or {}
     may_be_standby = "restoreFrom" in spec or reports_standby(body)
     return ClusterSummary(

@@ -11,7 +11,7 @@ from sluice.api.group_dead_letters import DeadLettersStatus
 from sluice.api.group_lag import LagReport, MembershipStatus
 from sluice.api.objects import Body, ConsumerGroup, parse
 from sluice.api.reading import read_what_is_known
-from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object
 from sluice.plan.group.dead_letters import measure_waiting
 from sluice.plan.group.lag import UNKNOWN, BatchTime, Lag, PartitionEnds, lag_report

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from sluice.api.objects import Body
-from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.browse.group_views import GroupRow
 from sluice.plan.browse.hold_views import HoldSummary
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object

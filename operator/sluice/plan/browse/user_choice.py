@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
+from sluice.api.choices import ExternalAuthenticationType
 from sluice.plan.browse.user_acls import Body, KafkaPermission, NameCoverage, UserAcls, is_allowing, list_sample_names
 from sluice.plan.text import join_some
 
@@ -95,8 +96,6 @@ def describe_missing_credentials(
 
     A new User would get no access if the cluster is read-only, and another tool might delete its login.
     """
-    from sluice.api.external import ExternalAuthenticationType  # a command with --config alone needs no models
-
     absence = _describe_absence(namespace, str(cluster), need, obstacles)
     authentication = external.get("authentication")
     if authentication is None or ExternalAuthenticationType(authentication["type"]).by_token:

@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from sluice.api.broker_config import may_set
+from sluice.api.choices import AuthenticationType
 from sluice.api.listener import Listener
 from sluice.api.reasons import Reason
-from sluice.api.user import AuthenticationType
 from sluice.manifests import names
 from sluice.manifests.node import Node
 from sluice.plan.cluster import thread_counts

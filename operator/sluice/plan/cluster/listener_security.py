@@ -9,9 +9,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from sluice.api.cluster import ListenerStatus
+from sluice.api.choices import AuthenticationType
+from sluice.api.cluster_status import ListenerStatus
 from sluice.api.listener import Listener
-from sluice.api.user import AuthenticationType
 from sluice.plan.cluster.broker_config import read_protocols
 from sluice.plan.token_realms import KUBERNETES
 

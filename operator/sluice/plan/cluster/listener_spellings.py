@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.listener import ListenerType
-from sluice.api.user import AuthenticationType
 
 _NONE: Final = "authentication: None"
 _SCRAM: Final = "authentication: SCRAM-SHA-512"

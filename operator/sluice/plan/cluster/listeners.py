@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, NamedTuple
 
-from sluice.api.cluster import ListenerStatus
+from sluice.api.choices import AuthenticationType
+from sluice.api.cluster_status import ListenerStatus
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.objects import Cluster
-from sluice.api.user import AuthenticationType
 from sluice.manifests import labels, names
 from sluice.manifests.statefulset import ports_of
 from sluice.plan.cluster.listener_security import has_same_protection

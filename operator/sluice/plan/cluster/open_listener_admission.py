@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.listener import Listener
 from sluice.api.objects import Body
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
-from sluice.api.user import AuthenticationType
 from sluice.plan.cluster.listener_peers import admits_everybody, list_effective_peers
 from sluice.plan.cluster.listeners import admits_workers
 from sluice.plan.problem import Problem

@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from sluice.api.cluster import MessagingClusterStatus, NodePool
+from sluice.api.cluster import NodePool
+from sluice.api.cluster_status import MessagingClusterStatus
 from sluice.api.node_requests import parse_drain
 from sluice.api.placement import Transfer
 from sluice.api.reasons import Reason

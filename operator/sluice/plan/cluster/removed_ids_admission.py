@@ -8,7 +8,8 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from sluice.api.cluster import MessagingClusterSpec, MessagingClusterStatus, NodePool, NodeStatus
+from sluice.api.cluster import MessagingClusterSpec, NodePool
+from sluice.api.cluster_status import MessagingClusterStatus, NodeStatus
 from sluice.api.node_requests import DRAIN_ANNOTATION, parse_drain
 from sluice.api.reading import read, read_what_is_known
 from sluice.plan.cluster.identity import first_id_of

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from sluice.api.cluster import ListenerStatus
+from sluice.api.cluster_status import ListenerStatus
 from sluice.api.listener import Listener
 from sluice.manifests import labels, revision
 from sluice.plan.cluster.addresses import Addresses, join_host

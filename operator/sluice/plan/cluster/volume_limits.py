@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
-from sluice.api.cluster import MessagingClusterSpec, MessagingClusterStatus, NodePool, Role
+from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
+from sluice.api.cluster_status import MessagingClusterStatus
+from sluice.api.objects import parse_status
 from sluice.api.reading import read_what_is_known
 from sluice.manifests.node import Node
 from sluice.plan.cluster.volumes import quantity_bytes
@@ -20,7 +22,7 @@ def find_pool(spec: MessagingClusterSpec, status: MessagingClusterStatus, node: 
 def read_pool(body: Mapping[str, Any], node: int) -> NodePool | None:
     """As `find_pool`, from the body of a MessagingCluster."""
     spec = _read_spec(body)
-    return None if spec is None else find_pool(spec, _read_status(body), node)
+    return None if spec is None else find_pool(spec, parse_status(MessagingClusterStatus, body), node)
 
 
 def group_growing_nodes(nodes: Collection[Node]) -> list[frozenset[int]]:
@@ -42,7 +44,7 @@ def list_limit_conflicts(pool: NodePool) -> Iterator[str]:
 def warn_of_volume_limits(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> Iterator[str]:
     """Warnings on pools whose ``growTo`` is set, lowered or removed by this change."""
     old_limits = {pool.name: pool.storage.grow_to for pool in _read_pools(old or {})}
-    status = _read_status(old or {})
+    status = parse_status(MessagingClusterStatus, old or {})
     for pool in _read_pools(body):
         grow_to = pool.storage.grow_to
         previous_grow_to = old_limits.get(pool.name)
@@ -71,7 +73,3 @@ def _read_spec(body: Mapping[str, Any]) -> MessagingClusterSpec | None:
 def _read_pools(body: Mapping[str, Any]) -> list[NodePool]:
     spec = _read_spec(body)
     return (spec.node_pools or []) if spec is not None else []
-
-
-def _read_status(body: Mapping[str, Any]) -> MessagingClusterStatus:
-    return read_what_is_known(MessagingClusterStatus, body.get("status") or {}) or MessagingClusterStatus()

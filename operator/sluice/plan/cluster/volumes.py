@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from sluice.api.base import FIELD_MANAGER
 from sluice.api.node_pool import Storage
-from sluice.api.resources import parse_quantity
+from sluice.api.quantity import parse_quantity
 from sluice.manifests import labels
 
 _GIB: Final = 2**30

@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import cast
 
-from sluice.api.cluster import MESSAGING_CLUSTER, MessagingClusterStatus, NodeStatus
+from sluice.api.cluster import MESSAGING_CLUSTER
+from sluice.api.cluster_status import MessagingClusterStatus, NodeStatus
 from sluice.api.node_requests import DrainState
 from sluice.api.node_restart import NodeRestartState, RequestedRestart
 from sluice.api.objects import Body, Key, key_of, known_status

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.base import PAUSED_ANNOTATION
-from sluice.api.erasure import ErasurePhase
+from sluice.api.erasure_terms import ErasurePhase
 from sluice.api.node_requests import DrainState
 from sluice.api.objects import KINDS, Body, Key, is_paused, key_of, ready_condition
 from sluice.api.reading import read
@@ -17,11 +17,9 @@ from sluice.api.reasons import Reason
 from sluice.api.replay_phase import ENDED, ReplayPhase
 from sluice.api.standby import PreviousPrimaryState
 from sluice.api.storage_status import BrokerStorage, Room
-from sluice.plan.cluster.disk_forecast import warn_of_full_disk
-from sluice.plan.cluster.volume_limits import read_pool
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time
 from sluice.plan.text import join_sentences, name_items
-from sluice.plan.user.client_restarts import TROUBLE
+from sluice.plan.user.restart_trouble import TROUBLE
 
 LONG: Final = timedelta(minutes=15)
 """Work in progress becomes a problem after this time."""
@@ -576,6 +574,10 @@ def _diagnose_disks(body: Body, key: Key, *, can_grow: bool) -> Iterator[DoctorF
 
 
 def _diagnose_filling_disk(body: Body, key: Key, disk: BrokerStorage, *, can_grow: bool) -> DoctorFinding:
+    # Late: they load the models of a cluster's spec, which most commands don't need.
+    from sluice.plan.cluster.disk_forecast import warn_of_full_disk
+    from sluice.plan.cluster.volume_limits import read_pool
+
     pool = read_pool(body, disk.broker)
     grow_to = pool.storage.grow_to if pool else None
     will_grow = grow_to is not None and can_grow and not disk.shared

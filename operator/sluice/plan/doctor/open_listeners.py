@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Body, key_of, ready_condition
 from sluice.api.open_listeners import OpenListenerStatus
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
-from sluice.api.user import AuthenticationType
 from sluice.plan.doctor.finding import DoctorFinding, Severity
 from sluice.plan.standby.started import reports_standby
-from sluice.plan.user.open_listener_use import describe_listener_use, is_unused_for_a_week
+from sluice.plan.user.open_listener_messages import describe_listener_use, is_unused_for_a_week
 
 
 def read_open_listeners(cluster: Body) -> list[OpenListenerStatus]:

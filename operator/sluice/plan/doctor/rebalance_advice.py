@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import cast
 
-from sluice.api.cluster import MESSAGING_CLUSTER, MessagingClusterStatus
-from sluice.api.objects import Body, key_of, known_status
+from sluice.api.cluster_status import MessagingClusterStatus
+from sluice.api.objects import Body, key_of, parse_status
 from sluice.api.rebalance_request import RebalanceRequest
 from sluice.plan.doctor.finding import DoctorFinding, Severity
 from sluice.plan.replicas.rebalance_messages import format_command
@@ -14,7 +13,7 @@ from sluice.plan.replicas.rebalance_messages import format_command
 
 def diagnose_imbalance(cluster: Body) -> Iterator[DoctorFinding]:
     """A note if a rebalance would help. It is no warning, because scripts rely on the exit code of ``doctor``."""
-    advice = cast("MessagingClusterStatus", known_status(MESSAGING_CLUSTER, cluster)).rebalance_advice
+    advice = parse_status(MessagingClusterStatus, cluster).rebalance_advice
     if advice is not None:
         key, request = key_of(cluster), RebalanceRequest(advice.by, tuple(advice.exclude))
         preview = format_command(key.name, request, ["-n", key.namespace, "--dry-run"])

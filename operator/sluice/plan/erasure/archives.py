@@ -9,15 +9,14 @@ from typing import Any, Final
 from sluice.api.archive import ArchiveErasures
 from sluice.api.erasure import (
     Copy,
-    CopyPlace,
     ErasureDelay,
     ErasureInArchive,
     ErasureMethod,
-    ErasurePhase,
     ErasurePlan,
     ErasureResult,
     ErasureStatus,
 )
+from sluice.api.erasure_terms import CopyPlace, ErasurePhase
 from sluice.plan.text import name_items
 from sluice.plan.times import format_time
 

@@ -9,7 +9,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
-from sluice.api.erasure import Copy, CopyPlace
+from sluice.api.erasure import Copy
+from sluice.api.erasure_terms import CopyPlace
 from sluice.api.storage_status import BrokerVolume, BrokerVolumeState
 from sluice.plan.released_messages import translate_copy_place
 from sluice.plan.replicas.broker_volumes import name_unused_volume

@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Final, NamedTuple
 
-from sluice.api.erasure import Copy, CopyPlace, ErasureMethod, ErasurePlan, KeyInPartition, RecordPlace
+from sluice.api.erasure import Copy, ErasureMethod, ErasurePlan, KeyInPartition, RecordPlace
+from sluice.api.erasure_terms import CopyPlace
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.text import name_items
 

@@ -8,7 +8,8 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult, ErasureStatus, RecordPlace
+from sluice.api.erasure import ErasurePlan, ErasureResult, ErasureStatus, RecordPlace
+from sluice.api.erasure_terms import ErasurePhase
 from sluice.api.objects import Erasure
 from sluice.plan.erasure.archives import list_hidden
 from sluice.plan.erasure.compaction_settings import TOMBSTONES_KEPT

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
-from sluice.api.erasure import Copy, CopyPlace
+from sluice.api.erasure import Copy
+from sluice.api.erasure_terms import CopyPlace
 from sluice.plan.standby.handover import Handover, HandoverStage
 
 _FOLLOWS: Final = (

@@ -5,24 +5,22 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.api.base import Condition
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.dead_letters import REASON_HEADER, find_root_cause
 from sluice.api.group_dead_letters import DeadLetters, DeadLettersStatus
-from sluice.api.objects import Cluster
-from sluice.api.replay_target import RESERVED_TOPICS
-from sluice.api.retention_status import Finding
 from sluice.plan.group.lag import BatchTime, Lag, PartitionEnds
 from sluice.plan.offset_at_time import is_dated
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.record_redaction import strip_record_text
 from sluice.plan.released_messages import translate_dead_letters_message
-from sluice.plan.tenant.prefixes import Tenancy
-from sluice.plan.tenant.used_names import NameKind, UsedName
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import format_time
+
+if TYPE_CHECKING:
+    from sluice.api.retention_status import Finding
 
 HOUR_SECONDS: Final = 3600.0
 _REMEDY: Final = (
@@ -244,26 +242,3 @@ def rank_reasons(reasons: Iterable[str], before: Sequence[str]) -> list[str]:
     counts = Counter(reasons)
     bonus = {reason: 2 - place / len(before) for place, reason in enumerate(before)}
     return sorted(counts, key=lambda reason: (-counts[reason] * bonus.get(reason, 1), reason))[:MOST_REASONS]
-
-
-def explain_hidden_records(cluster: Cluster, namespace: str, topic: str, owner: str | None) -> str | None:
-    """The reason to show nothing of a topic's records in a namespace, or None. ``owner``: namespace of its Topic.
-
-    Sluice reads with its own permissions, which a namespace doesn't get by being allowed to refer to the cluster.
-    """
-    if topic.startswith(RESERVED_TOPICS):
-        return f"topic {topic} belongs to Kafka or Sluice"
-    limits = Tenancy(cluster).of(namespace)
-    is_tenants_topic = limits is not None and limits.own != ("",) and limits.allows(UsedName(NameKind.TOPIC, topic, ""))
-    if namespace == cluster.namespace or is_tenants_topic:
-        return None
-    if cluster.spec.external is not None:
-        return (
-            f"Sluice doesn't use the credentials of {cluster.key} to read records for another namespace. To see them,"
-            f" make {namespace} a tenant of the cluster"
-        )
-    if owner != namespace:
-        return (
-            f"namespace {namespace} doesn't own topic {topic}. To see them, create the Topic object in this namespace"
-        )
-    return None

@@ -7,10 +7,10 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import Enum
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.api.base import ConditionType
-from sluice.api.group import ConsumerGroupSpec, LagObjective, StartFrom
+from sluice.api.choices import StartFrom
 from sluice.api.group_lag import LagExcess, LagLimit, LagReport, PartitionLag
 from sluice.api.objects import ConsumerGroup, find_condition
 from sluice.api.reasons import Reason
@@ -18,6 +18,9 @@ from sluice.plan.group.members import AssignedMember, Membership, shorten_name
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.released_messages import translate_lag_message
 from sluice.plan.text import format_count
+
+if TYPE_CHECKING:
+    from sluice.api.group import ConsumerGroupSpec, LagObjective
 
 RECOVERY: Final = 0.9
 """Share of an objective below which lag counts as recovered, so that a group near it doesn't flap."""

@@ -7,8 +7,9 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.choices import StartFrom
 from sluice.api.duration import milliseconds
-from sluice.api.group import ConsumerGroupSpec, StartFrom
+from sluice.api.group import ConsumerGroupSpec
 from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
 from sluice.plan.group.snapshot import OffsetMetadata, Positions, RewoundOffsets, Snapshot
 from sluice.plan.group.start_positions import KnownTopics, partitions_of

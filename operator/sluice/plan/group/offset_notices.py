@@ -6,10 +6,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Final
 
-from sluice.api.group import ConsumerGroupSpec, Notice, StartFrom
+from sluice.api.choices import StartFrom
+from sluice.api.group import ConsumerGroupSpec, Notice
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
-from sluice.api.replay import ENDED, Mode
+from sluice.api.replay import ENDED
+from sluice.api.replay_spec import Mode
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.group.snapshot import Positions
 from sluice.plan.group.start_positions import KnownTopics, added_partitions, partitions_of, recreated_topics

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from typing import Final, NamedTuple
 
-from sluice.api.group import ConsumerGroupSpec, StartFrom
+from sluice.api.choices import StartFrom
+from sluice.api.group import ConsumerGroupSpec
 from sluice.api.reasons import Reason
 from sluice.plan.group.lag import Lag, describe_out_of_range
 from sluice.plan.kafka_types import TopicPartition

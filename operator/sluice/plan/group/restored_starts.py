@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from sluice.api.group import StartFrom
+from sluice.api.choices import StartFrom
 from sluice.api.objects import ConsumerGroup
 from sluice.plan.group.start_positions import KnownTopics, partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition

@@ -6,8 +6,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from sluice.api.choices import StartFrom
 from sluice.api.duration import milliseconds
-from sluice.api.group import ConsumerGroupSpec, StartFrom
+from sluice.api.group import ConsumerGroupSpec
 from sluice.api.group_share import IsolationLevel, Share
 from sluice.plan.group.lag import Lag
 from sluice.plan.group.members import NO_GROUP

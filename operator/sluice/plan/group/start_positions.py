@@ -6,7 +6,8 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from sluice.api.group import ConsumerGroupSpec, StartFrom
+from sluice.api.choices import StartFrom
+from sluice.api.group import ConsumerGroupSpec
 from sluice.api.objects import Cluster, ConsumerGroup
 from sluice.plan.kafka_types import TopicDescription, TopicPartition, shared_partition
 from sluice.plan.ownership import is_status_of_kafka, name_in_kafka

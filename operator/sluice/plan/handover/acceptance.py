@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from sluice.api.erasure import ErasurePhase
+from sluice.api.erasure_terms import ErasurePhase
 from sluice.api.objects import Body, key_of
 from sluice.api.replay import ReplayPhase
 from sluice.plan.standby.handover import HandoverStage, PrimaryReport, PromotionRequest

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
-from sluice.api.replay import Ordering
+from sluice.api.replay_spec import Ordering
 from sluice.api.standby import StrandedRange
 from sluice.plan.standby.handover import StrandedOffsets
 

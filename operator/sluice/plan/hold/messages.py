@@ -6,9 +6,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import timedelta
 from typing import Final
 
+from sluice.api.choices import DeletionPolicy
 from sluice.api.objects import RetentionHold, Topic
 from sluice.api.retention_hold import HeldTopic
-from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, DeletionPolicy
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
 from sluice.plan.hold.steps import HoldFacts
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.text import describe_bytes, join_some, name_items

@@ -7,10 +7,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from sluice.api.base import ClusterReference
+from sluice.api.choices import AuthenticationType
 from sluice.api.containers import OWN_PREFIX
 from sluice.api.objects import Body, cluster_key
 from sluice.api.topic import DEFAULT_REPLICAS
-from sluice.api.user import AuthenticationType, Operation, ResourceType
+from sluice.api.user import Operation, ResourceType
 from sluice.plan.importing.conversion import (
     NAMED_BY,
     Conversion,

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Final
 
 from sluice.api.choices import OnExpired
-from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_redrive import OnUnroutable
+from sluice.api.replay_spec import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_validation import Samples
 from sluice.manifests.names import content_hash
 

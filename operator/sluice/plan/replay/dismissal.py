@@ -11,10 +11,11 @@ from datetime import datetime
 
 from sluice.api.objects import ConsumerGroup, ReplayJob
 from sluice.api.reasons import Reason
-from sluice.api.replay import Mode, ReplayJobSpec, ReplayPhase
+from sluice.api.replay import ReplayPhase
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.api.replay_positions import DeadLetterPosition
 from sluice.api.replay_range import From, Range, To
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.manifests.names import content_hash
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.group.start_positions import group_id

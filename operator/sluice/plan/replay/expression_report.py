@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from sluice.api.choices import ExpressionProblem, OnError
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import Place
 from sluice.api.replay_progress import ProblemRecords, ReplayProgress
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.replay.position.expression_problems import ProblemCount, count_unevaluated, describe_causes
 from sluice.plan.text import format_count
 

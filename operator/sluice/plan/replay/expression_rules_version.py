@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.api.replay_target import TargetSchema
 from sluice.cel.expressions import VARIABLES
 from sluice.cel.parser import CelParser

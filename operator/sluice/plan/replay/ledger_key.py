@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Any, Final
 
 from sluice.api.base import Model
-from sluice.api.replay import REPLAY_JOB, Mode, ReplayJobSpec
+from sluice.api.replay import REPLAY_JOB
 from sluice.api.replay_rewind import Rewind
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.manifests.names import content_hash
 from sluice.plan.replay.planning import range, redrive, selection
 from sluice.plan.replay.rewind import new_group_offsets

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_selection import SkipPresentBy
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.earlier_replays import NO_ID, ReplayHashes, index_ranges, list_ranges, pair_ranges

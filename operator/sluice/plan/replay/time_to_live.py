@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from sluice.api.replay import Mode, ReplayJobSpec, ReplayPhase
+from sluice.api.replay import ReplayPhase
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 
 KEPT_DESPITE_TTL: Final = (
     "Sluice keeps this ReplayJob despite ttlSecondsAfterFinished, because a GitOps tool would apply it again, and the "

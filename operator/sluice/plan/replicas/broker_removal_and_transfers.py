@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum
 
-from sluice.api.cluster import NodeStatus
+from sluice.api.cluster_status import NodeStatus
 from sluice.api.placement import NewBrokers, Rebalance, Transfer
 from sluice.api.reasons import Reason
 from sluice.plan.problem import Problem

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from sluice.api.cluster import NodeStatus
+from sluice.api.cluster_status import NodeStatus
 from sluice.api.node_requests import DRAIN_ANNOTATION, DrainCause, DrainState, NodeDrain, parse_drain
 from sluice.api.placement import Transfer
 from sluice.plan.kafka_types import Reassignment, TopicDescription, TopicPartition

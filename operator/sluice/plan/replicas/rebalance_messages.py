@@ -5,12 +5,15 @@ from __future__ import annotations
 import shlex
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from sluice.api.placement import REBALANCE_ANNOTATION
 from sluice.api.rebalance_request import BalanceBy, RebalanceRequest, parse_rebalance_request
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replicas.move_selection import PlacedPartition
 from sluice.plan.text import describe_bytes, join_some, name_items
+
+if TYPE_CHECKING:
+    from sluice.plan.replicas.move_selection import PlacedPartition
 
 
 def explain_malformed_request(value: str | None) -> str | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.text import format_count, join_some
 
 KAFKA_TOPICS: Final[Mapping[str, str]] = {

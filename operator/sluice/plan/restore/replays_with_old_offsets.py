@@ -7,9 +7,9 @@ from datetime import datetime
 from typing import Final
 
 from sluice.api.objects import ReplayJob
-from sluice.api.replay import Mode
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_range import End, Range, Start
+from sluice.api.replay_spec import Mode
 from sluice.plan.replay.planning.plan_input import milliseconds
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.text import name_items

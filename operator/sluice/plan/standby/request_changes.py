@@ -10,10 +10,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.restore import RestoreFrom
 from sluice.api.standby import PromotionMode
 from sluice.manifests.names import content_hash
-from sluice.plan.approval import REQUESTED_BY, RecordedGlassBreak, read_recorded_glass
+from sluice.plan.approval import RecordedGlassBreak, read_recorded_glass
 from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.promotion import dump_request, find_wanted_promotion, hash_promotion, list_left_behind
 from sluice.plan.standby.record import RequestExtension, StandbyRecord

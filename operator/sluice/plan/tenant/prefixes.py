@@ -10,10 +10,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Body, Cluster
-from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.api.tenant import Tenant
-from sluice.api.user import AuthenticationType, Operation, PatternType, Permission, ResourceType, UserSpec
+from sluice.api.topic_names import RESERVED_TOPICS
+from sluice.api.user import Operation, PatternType, Permission, ResourceType, UserSpec
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.tenant.used_names import FIELDS, NameKind, UsedName, names_allowed_by, names_used
 from sluice.plan.text import join_some

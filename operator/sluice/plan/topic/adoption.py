@@ -7,8 +7,9 @@ import shlex
 from typing import Final, NamedTuple
 
 from sluice.api.base import API_VERSION, GROUP
+from sluice.api.choices import DeletionPolicy
 from sluice.api.objects import Topic
-from sluice.api.topic import DeletionPolicy, TopicOrigin, TopicStatus
+from sluice.api.topic import TopicOrigin, TopicStatus
 from sluice.plan.kafka_types import TopicDescription
 
 CREATING: Final = f"{GROUP}/creating"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 
+from sluice.api.choices import DeletionPolicy
 from sluice.api.objects import Key, Topic
-from sluice.api.topic import DeletionPolicy
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.late_requests import REQUEST_LIMIT_TEXT
 from sluice.plan.times import format_time

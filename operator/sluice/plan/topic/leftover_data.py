@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.base import ConditionType
-from sluice.api.cluster import MessagingClusterStatus
+from sluice.api.cluster_status import MessagingClusterStatus
 from sluice.api.reasons import Reason
 from sluice.api.retention import AppliedRetention
 from sluice.api.storage_status import BrokerStrayFolders, BrokerVolumeState

@@ -8,8 +8,9 @@ from itertools import groupby
 from typing import Final
 
 from sluice.api.base import ConditionType
+from sluice.api.choices import AuthenticationType
 from sluice.api.objects import User, has_true_condition
-from sluice.api.user import AuthenticationType, Operation, PatternType, Permission, ResourceType, UserSpec
+from sluice.api.user import Operation, PatternType, Permission, ResourceType, UserSpec
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.login_names import LastRevocation
 from sluice.plan.user.scram import has_placeholder

@@ -5,8 +5,9 @@ from __future__ import annotations
 import enum
 from dataclasses import dataclass
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Cluster, User
-from sluice.api.user import AuthenticationType, UserOrigin
+from sluice.api.user import UserOrigin
 from sluice.plan.ownership import is_status_of_kafka
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, user_name
 from sluice.plan.user.login_names import is_login_of

@@ -23,6 +23,7 @@ from sluice.manifests.client_config import LONGEST_LABEL
 from sluice.plan.maintenance_windows import RestartPermission
 from sluice.plan.text import format_count, format_occurrences
 from sluice.plan.times import describe_duration, format_time
+from sluice.plan.user.restart_trouble import TROUBLE as TROUBLE
 
 ENDED: Final = "ended"
 """Stands for a digest when the pods' credentials are about to become invalid without an overlap."""
@@ -42,7 +43,6 @@ _REASONS: Final = {
     RestartState.WAITING: Reason.WAITING_FOR_WINDOW,
 }
 """Reason of the condition by the state of a workload, the gravest first."""
-TROUBLE: Final = frozenset({Reason.ROLLOUT_STUCK, Reason.MANUAL_RESTART_NEEDED, Reason.WORKLOAD_NOT_FOUND})
 
 _BY_HAND: Final = "kubectl.kubernetes.io/restartedAt"
 _DEADLINE_SECONDS: Final = 600

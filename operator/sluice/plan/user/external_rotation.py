@@ -11,9 +11,10 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.keys import MOST_MEMBERS, Cause, FormerLogin, FormerMember, UserKeys
 from sluice.api.objects import Cluster, User
-from sluice.api.user import AuthenticationType, PatternType, Permission, ResourceType
+from sluice.api.user import PatternType, Permission, ResourceType
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.text import join_some
 from sluice.plan.times import describe_duration, format_time

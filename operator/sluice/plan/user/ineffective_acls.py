@@ -11,8 +11,9 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Cluster, User
-from sluice.api.user import Acl, AuthenticationType, Operation, PatternType, Permission, ResourceType
+from sluice.api.user import Acl, Operation, PatternType, Permission, ResourceType
 
 ANY: Final = "*"
 _EVERYTHING: Final = re.compile(r"\^?\.[*+]\$?")

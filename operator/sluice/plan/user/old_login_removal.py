@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.keys import MOST_CLIENTS, FormerClient, FormerLogin, UserKeys
+from sluice.api.keys import FormerClient, FormerLogin, UserKeys
 from sluice.api.objects import User
+from sluice.api.unused_period import MOST_CLIENTS
 from sluice.api.user import UserStatus
 from sluice.plan.text import name_items
 from sluice.plan.times import describe_duration, format_time

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Body, Cluster, User
-from sluice.api.user import AuthenticationType
 
 
 def accepts_previous_certificates(user: User, cluster: Cluster) -> bool:

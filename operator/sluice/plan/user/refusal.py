@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Cluster
-from sluice.api.user import USER_NAME, AuthenticationType, Operation, Permission, ResourceType, UserSpec
+from sluice.api.user import USER_NAME, Operation, Permission, ResourceType, UserSpec
 from sluice.plan.user.acl_and_quota_changes import has_external_credentials, has_no_credentials
 
 MAX_CERTIFIED_NAME: Final = 64

@@ -14,10 +14,10 @@ from typing import Final
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp
+from sluice.api.choices import AuthenticationType
 from sluice.api.duration import milliseconds
 from sluice.api.keys import ASKED_BY, REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, NextLogin, UserKeys
 from sluice.api.objects import Cluster, User
-from sluice.api.user import AuthenticationType
 from sluice.plan.maintenance_windows import maintenance_permission
 from sluice.plan.text import name_items
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, has_external_credentials, has_no_credentials, user_name

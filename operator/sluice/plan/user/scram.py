@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Cluster, User
-from sluice.api.user import AuthenticationType, UserSpec
+from sluice.api.user import UserSpec
 from sluice.plan.user.login_names import login_stem
 
 SCRAM: Final = AuthenticationType.SCRAM_SHA_512.value

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.keys import UnusedPeriod
+from sluice.api.unused_period import UnusedPeriod
 from sluice.plan.user.login_names import LoginUse
 
 RECENTLY: Final = timedelta(minutes=10)

@@ -8,12 +8,12 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.base import API_VERSION, GROUP, ClusterReference
+from sluice.api.choices import DeletionPolicy
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.deleted_topic import BEFORE_WINDOW, RESTORE_ANNOTATION, DeletedTopicSpec, FormerTopic
 from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
 from sluice.api.objects import DeletedTopic, Key, Topic
-from sluice.api.topic import DeletionPolicy
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.retention_classes import class_of
 from sluice.plan.window.minimum_retention import mark_minimum_retentions_left

@@ -7,10 +7,10 @@ from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from typing import Final
 
+from sluice.api.choices import DeletionPolicy
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.objects import DeletedTopic, Topic
 from sluice.api.replay_rewind import RESERVED_GROUPS
-from sluice.api.topic import DeletionPolicy
 from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.snapshot import OffsetMetadata, Positions, Snapshot
 from sluice.plan.times import format_time

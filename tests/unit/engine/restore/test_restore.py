@@ -5,6 +5,7 @@ import json
 
 import pytest
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.archive.erased_keys import erase_key
@@ -12,7 +13,7 @@ from sluice.archive.repository import ArchiveRepository
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.audit_entries import AuditEntry, AuditFact
-from sluice.plan.approval import APPROVED_BY, REQUESTED_BY
+from sluice.plan.approval import APPROVED_BY
 from tests.simulation.bucket import make_root_key
 from tests.simulation.kafka import NewRecord
 from tests.unit.engine.archive.archives import end_pod

@@ -5,9 +5,10 @@ from contextlib import suppress
 
 import pytest
 
+from sluice.api.base import REQUESTED_BY
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.journal.standby_record import StandbyRecords
-from sluice.plan.approval import GLASS_BROKEN_BY, REQUESTED_BY
+from sluice.plan.approval import GLASS_BROKEN_BY
 from sluice.plan.standby.handover import PrimaryReport
 from tests.unit.engine.restore.restores import advance, read_restore, restart_operator, run_workers, story
 from tests.unit.engine.standby.promotions import approve

@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.restore import RestoreStatus
 from sluice.archive.chain import commit_name
 from sluice.archive.erased_keys import erase_key
@@ -16,7 +17,7 @@ from sluice.engine.standby import forced_end
 from sluice.journal import ledger
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests.names import OFFSET_MAP_TOPIC
-from sluice.plan.approval import GLASS_BROKEN_BY, REQUESTED_BY
+from sluice.plan.approval import GLASS_BROKEN_BY
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.browse.standby_view import summarise_standby

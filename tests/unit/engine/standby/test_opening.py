@@ -5,9 +5,10 @@ from contextlib import suppress
 
 import pytest
 
+from sluice.api.base import REQUESTED_BY
 from sluice.archive.chain import commit_name
 from sluice.manifests.names import RECORD_TOPIC
-from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, REQUESTED_BY
+from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.browse.audited_plans import describe_audited_plan
 from sluice.plan.plan_description import PlanFact

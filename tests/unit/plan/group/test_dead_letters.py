@@ -20,10 +20,10 @@ from sluice.plan.group.dead_letters import (
     EndsAtTime,
     WaitingLetters,
     count_deleted_unread,
-    explain_hidden_records,
     failure_reason,
     rank_reasons,
 )
+from sluice.plan.group.hidden_records import explain_hidden_records
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.problem import Problem
 from sluice.plan.record_redaction import quote_record_text

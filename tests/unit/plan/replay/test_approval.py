@@ -10,12 +10,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from sluice.api.base import REQUESTED_BY
 from sluice.api.cluster import MessagingClusterSpec, MessagingClusterStatus
 from sluice.api.objects import Cluster, Key
 from sluice.plan.approval import (
     APPROVED_BY,
     GLASS_BROKEN_BY,
-    REQUESTED_BY,
     STRICTEST,
     ApprovalRuling,
     ApprovalVerb,

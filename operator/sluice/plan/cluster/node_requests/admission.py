@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, cast
 
-from sluice.api.cluster import MESSAGING_CLUSTER, MessagingClusterStatus, NodeStatus
+from sluice.api.cluster import MESSAGING_CLUSTER
+from sluice.api.cluster_status import MessagingClusterStatus, NodeStatus
 from sluice.api.node_requests import DRAIN_ANNOTATION, parse_drain
 from sluice.api.node_restart import RESTART_ANNOTATION, NodeRestartState, parse_restart
 from sluice.api.objects import Body, known_status

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from itertools import islice, pairwise
 from typing import Final, NamedTuple
 
-from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.api.upgrade import Upgrade
 from sluice.plan.cluster.upgrade.load_analysis import ENOUGH_SECONDS, LoadCounters
 from sluice.plan.kafka_types import TopicDescription, TopicPartition

@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_pace import Pace
 from sluice.api.replay_plan import ReplayPlan, TopicPlan
 from sluice.api.replay_redrive import Destination, OnUnroutable, Redrive
 from sluice.api.replay_selection import Provenance
+from sluice.api.replay_spec import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_target import Target, TargetPartitioning
 from sluice.plan.offset_ranges import NO_OFFSETS
 from sluice.plan.plan_description import PlanDescription, PlanFact, PlanTable

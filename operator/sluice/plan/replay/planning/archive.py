@@ -8,7 +8,7 @@ from typing import Final
 
 from sluice.api.choices import OnExpired
 from sluice.api.objects import Key
-from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId
 from sluice.plan.archive.purged_records import warn_of_purged_records
 from sluice.plan.replay.planning.plan_input import (

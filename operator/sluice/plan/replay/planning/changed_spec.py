@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sluice.api.choices import OnError
-from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_plan import PartitionRange, Place, ReplayPlan, TopicPlan
+from sluice.api.replay_spec import Ordering, ReplayJobSpec
 from sluice.plan.offset_ranges import NO_OFFSETS
 from sluice.plan.replay.expression_rules_version import choose_rules, warn_of_other_rules
 from sluice.plan.replay.parallelism_change import assign_shards
@@ -34,10 +34,7 @@ from sluice.plan.replay.planning.earlier_replays import (
 from sluice.plan.replay.planning.frozen_plan import PlanResult, topic_plans, with_plan_hash
 from sluice.plan.replay.planning.gaps import read_gaps, with_gaps
 from sluice.plan.replay.planning.range_warnings import is_range_warning
-from sluice.plan.stored_warnings import (
-    read_warnings,
-    with_warnings,
-)
+from sluice.plan.stored_warnings import read_warnings, with_warnings
 from sluice.plan.text import format_count, join_some
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
 

@@ -6,8 +6,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
 from sluice.api.choices import DeadLetterFormat, Partitioner
-from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_redrive import Destination
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.key_partitioning import KeyPlacement

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.replay.planning.earlier_replays import (
     CopiedRange,
@@ -20,9 +20,7 @@ from sluice.plan.replay.planning.earlier_replays import (
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.range_warnings import quote_first_warning
 from sluice.plan.replay.planning.redrive import describe_targets, is_redrive_from_waiting
-from sluice.plan.stored_warnings import (
-    find_warnings,
-)
+from sluice.plan.stored_warnings import find_warnings
 from sluice.plan.text import format_count
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
 

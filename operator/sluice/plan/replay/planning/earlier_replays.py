@@ -13,10 +13,10 @@ from itertools import product
 from typing import Any, Final, NamedTuple
 
 from sluice.api.choices import OnError, OnInvalid
-from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_plan import Place, ReplayPlan
 from sluice.api.replay_range import Range
 from sluice.api.replay_redrive import Redrive
+from sluice.api.replay_spec import Ordering, ReplayJobSpec
 from sluice.api.replay_validation import Validation
 from sluice.plan.offset_ranges import RangesByPartition
 from sluice.plan.replay.ledger_key import ledger_key

@@ -10,10 +10,10 @@ from itertools import accumulate
 from typing import Any, Final
 
 from sluice.api.choices import ExpressionProblem
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_estimate import ReplayEstimate, SampleRecord
 from sluice.api.replay_plan import Place
 from sluice.api.replay_selection import Provenance
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.replay.expression_report import total_problems
 from sluice.plan.replay.planning.selection import reads_target_values
 from sluice.plan.replay.position.expression_problems import ProblemCount

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from sluice.api.choices import SchemaFormat
 from sluice.api.objects import Body
-from sluice.api.replay import Mode, ReplayJobSpec
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import Migration
 from sluice.cel.schema_check import (
     ExpressionVerdict,

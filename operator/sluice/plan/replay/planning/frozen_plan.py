@@ -10,8 +10,8 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.choices import OnExpired, Partitioner
-from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import PartitionRange, ReplayPlan, TopicPlan
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import TargetPartitioning
 from sluice.manifests.names import content_hash
 from sluice.plan.group.snapshot_choice import Snapshots
@@ -40,11 +40,7 @@ from sluice.plan.replay.planning.plan_input import (
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_warnings import Ranges, is_range_warning
-from sluice.plan.stored_warnings import (
-    add_warnings,
-    read_warnings,
-    with_warnings,
-)
+from sluice.plan.stored_warnings import add_warnings, read_warnings, with_warnings
 from sluice.plan.text import format_count
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, sort_by_weight, warning_sentence
 

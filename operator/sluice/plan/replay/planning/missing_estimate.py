@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.text import format_count
 from sluice.plan.warning_codes import WarningCode, warning_sentence
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from sluice.api.objects import ConsumerGroup
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_rewind import RESERVED_GROUPS
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.text import name_items
 from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence

@@ -8,11 +8,11 @@ from typing import Any, Final
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.objects import ConsumerGroup, ReplayJob, cluster_key
 from sluice.api.reasons import Reason
-from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_needs import NO_DEAD_LETTERS_THERE, ONTO_ITSELF
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_redrive import Destination
-from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.api.replay_spec import Mode, ReplayJobSpec
+from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.key_partitioning import must_redrive_by_key
 from sluice.plan.problem import Problem

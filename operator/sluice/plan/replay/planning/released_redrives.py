@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import lru_cache
 
 from sluice.api.choices import DeadLetterFormat
-from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.replay.planning.earlier_replays import EarlierReplay, ReplayHashes
 from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource
 

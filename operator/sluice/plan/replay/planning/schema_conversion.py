@@ -8,8 +8,8 @@ from functools import lru_cache
 from typing import Final
 
 from sluice.api.choices import Framing, OnInvalid, SchemaFormat, VersionConversion
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import SchemaMapping
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.api.replay_target import Migration, TargetPartitioning, TargetSchema
 from sluice.cel.expressions import compile_cel_value
 from sluice.plan.replay.planning.migration_changes import (

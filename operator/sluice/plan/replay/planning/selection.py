@@ -9,9 +9,9 @@ from contextlib import suppress
 from typing import Any, Final
 
 from sluice.api.choices import Framing, SchemaFormat
-from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER
 from sluice.api.replay_selection import SkipPresentBy
+from sluice.api.replay_spec import Ordering, ReplayJobSpec
 from sluice.api.replay_validation import Samples
 from sluice.cel.expressions import compile_cel
 from sluice.cel.regex import compile_regex

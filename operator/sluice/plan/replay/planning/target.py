@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from sluice.api.base import ClusterReference
 from sluice.api.choices import Partitioner
-from sluice.api.replay import Mode, Ordering, ReplayJobSpec
+from sluice.api.replay_spec import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_target import Target, TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replay.planning.active_producers import LIVE_WITHIN

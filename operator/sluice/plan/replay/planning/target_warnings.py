@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_selection import Provenance
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES, PlanInput, milliseconds, timestamp_limit
 from sluice.plan.replay.planning.selection import count_provenance_bytes, selects_only_keyed
 from sluice.plan.text import name_items

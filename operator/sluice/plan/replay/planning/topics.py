@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sluice.api.objects import ReplayJob
-from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import reads_target
 from sluice.plan.workers.logins import WatchedGroup

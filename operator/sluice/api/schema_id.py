@@ -1,0 +1,9 @@
+"""The id that a schema registry gives to a version of a schema."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import Field
+
+SchemaId = Annotated[int, Field(ge=0, le=2**31 - 1)]
