@@ -341,7 +341,7 @@ _TYPED_KUBECONFIG: Final[ContextVar[str | None]] = ContextVar("kubeconfig", defa
 
 def with_kubeconfig(command: Callable[..., None]) -> Callable[..., None]:
     """Add the flag ``--kubeconfig`` to a command; it sets KUBECONFIG for this process."""
-    signature = inspect.signature(command, eval_str=True)
+    signature = inspect.signature(command)  # typer evaluates the annotations, and only those of the selected command
 
     @wraps(command)
     def run(*, kubeconfig: str | None = None, **values: Any) -> None:
