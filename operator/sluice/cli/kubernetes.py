@@ -66,7 +66,9 @@ async def open_kubernetes(context: str | None) -> AsyncIterator[Kube]:
         typer.Exit: there is no kubeconfig, or the API server refuses or doesn't answer.
     """
     with _explain_kubeconfig_errors():
-        kube = await Kube.connect(kubeconfig=_kubeconfig(), context=context, field_manager=CLI_FIELD_MANAGER)
+        kube = await Kube.connect(
+            kubeconfig=_kubeconfig(), context=context, field_manager=CLI_FIELD_MANAGER, is_paced=False
+        )
     try:
         yield kube
     except KubeError as error:

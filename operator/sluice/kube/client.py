@@ -124,9 +124,10 @@ class Kube:
         fence: Callable[[], None] = _no_fence,
         count: Callable[[str, str, str], None] = _no_count,
         field_manager: str = FIELD_MANAGER,
+        is_paced: bool = True,
     ) -> None:
         self._configuration = configuration
-        self._rest = KubeConnections(configuration)
+        self._rest = KubeConnections(configuration, is_paced=is_paced)
         self._fence = fence
         self._count = count
         self._manager = field_manager
@@ -142,10 +143,12 @@ class Kube:
         fence: Callable[[], None] = _no_fence,
         count: Callable[[str, str, str], None] = _no_count,
         field_manager: str = FIELD_MANAGER,
+        is_paced: bool = True,
     ) -> Kube:
         """Client for the cluster that this pod runs in, or that the kubeconfig (``KUBECONFIG``) names.
 
         A pod reaches its own API server without a proxy. With a kubeconfig, the proxy is the one that kubectl uses.
+        ``is_paced``: pause between new connections, so that a burst of requests doesn't delay other work.
         """
         configuration = Configuration()
         loader: KubeConfigLoader | None = None
@@ -156,7 +159,7 @@ class Kube:
             loader, user = _read_kubeconfig(kubeconfig, context)
             await loader.load_and_set(configuration)
             configuration.proxy = configuration.proxy or proxy_for(configuration.host, os.environ)
-        client = cls(configuration, fence=fence, count=count, field_manager=field_manager)
+        client = cls(configuration, fence=fence, count=count, field_manager=field_manager, is_paced=is_paced)
         client._as = impersonation_headers(user)
         # A credential plugin returns tokens that expire, so they are renewed in the background.
         if "exec" in user:

@@ -38,10 +38,10 @@ class TimeSlots:
 class KubeConnections(RESTClientObject):  # type: ignore[misc]  # it has no types
     """The Kubernetes client's HTTP layer, with long keep-alive and with pauses between new connections."""
 
-    def __init__(self, configuration: Configuration) -> None:
+    def __init__(self, configuration: Configuration, *, is_paced: bool = True) -> None:
         super().__init__(configuration)
         accept_older_certificates(self.ssl_context)
-        self._slots = TimeSlots(APART_SECONDS)
+        self._slots = TimeSlots(APART_SECONDS if is_paced else 0.0)
         self._connector = _Connector(limit=self.maxsize, ssl=self.ssl_context, keepalive_timeout=KEPT_SECONDS)
         hooks = aiohttp.TraceConfig()
         hooks.on_connection_create_start.append(self._wait_for_slot)

@@ -14,7 +14,8 @@ _AS_JSON_DOES = orjson.OPT_NON_STR_KEYS | orjson.OPT_PASSTHROUGH_DATETIME | orjs
 def make_client(server, user, **options):
     """A ``Kube`` whose requests the server answers; ``options`` are those of its constructor."""
     real = client.KubeConnections
-    client.KubeConnections = lambda _: _MemoryConnections(server, user)  # the real ones load the system's certificates
+    # The real ones load the system's certificates.
+    client.KubeConnections = lambda _, **_options: _MemoryConnections(server, user)
     try:
         return client.Kube(_NoConfiguration(), **options)
     finally:
