@@ -28,7 +28,7 @@ from sluice.kafka.wire.fetch_loop import (
     offset_at,
 )
 from sluice.kafka.wire.fetch_produce import FetchedPartition, WantedPartition
-from sluice.plan.browse.missing_record import PartitionOffsets
+from sluice.plan.browse.missing_record import MissingRecordCause, PartitionOffsets
 from sluice.plan.browse.positions import replace_positions
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange, clamp_span
@@ -162,14 +162,24 @@ def _note_open_transactions(found: ResolvedRange, offsets: Mapping[int, Partitio
     return replace(found, grows=True, pinned=True).with_note(note)
 
 
-async def read_partition_offsets(session: KafkaSession, topic: str, partition: int) -> tuple[str, PartitionOffsets]:
-    """The topic's id, and the offsets at which one of its partitions starts and ends."""
+async def read_at_offset(
+    session: KafkaSession, topic: str, partition: int, offset: int
+) -> tuple[PartitionOffsets, BatchesRead | MissingRecordCause]:
+    """The offsets at which a partition starts and ends, and the batches at ``offset`` or the reason for having none."""
     retries = _Retries(session, topic)
     while True:
         async with retries.attempt() as brokers:
             await retries.connect(brokers)
             offsets = await _list_partition_offsets(brokers, topic, [partition])
-            return retries.topic_id, offsets[partition]
+            if cause := offsets[partition].rule_out(offset):
+                return offsets[partition], cause
+            span = PartitionSpan(partition, offset, offset + 1)
+            async with aclosing(_fetch_from_leaders(brokers, topic, {partition: span})) as parts:
+                part = await anext(parts)
+            if not part.deleted:
+                return offsets[partition], part
+            offsets = await _list_partition_offsets(brokers, topic, [partition])
+            return offsets[partition], MissingRecordCause.DELETED
 
 
 async def _list_partition_offsets(
@@ -258,7 +268,7 @@ async def _fetch(
         WantedPartition(number, start, min(size, (end - start) * _BYTES_AN_OFFSET))
         for number, start, end in unserved.values()
     ]
-    connection = await brokers.broker(leader, "fetch")
+    connection = await brokers.broker(leader, "scan")  # which lookups of offsets use too, but never at the same time
     answers = await fetch_partitions(connection, [(kafka_uuid(brokers.ids[topic]), wanted)], size, _WAIT_MS)
     parts = []
     for answer in answers:

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import aclosing
-
-from sluice.browse.reading import BatchesRead, build_record, read_batches, read_partition_offsets
+from sluice.browse.reading import BatchesRead, build_record, read_at_offset
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.records import each_record
 from sluice.plan.browse.missing_record import MissingRecord, MissingRecordCause
 from sluice.plan.browse.positions import RecordPosition
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.search_range import PartitionSpan
 
 
 async def read_record(session: KafkaSession, topic: str, partition: int, offset: int) -> RawRecord | MissingRecord:
@@ -21,16 +18,9 @@ async def read_record(session: KafkaSession, topic: str, partition: int, offset:
         BrowseError: the topic or the partition doesn't exist, or can't be read.
     """
     position = RecordPosition(topic, partition, offset)
-    topic_id, offsets = await read_partition_offsets(session, topic, partition)
-    if cause := offsets.rule_out(offset):
-        return MissingRecord(position, cause, offsets)
-
-    span = PartitionSpan(partition, offset, offset + 1)
-    async with aclosing(read_batches(session, topic, [span], topic_id=topic_id)) as parts:
-        part = await anext(parts)
-    if part.deleted:
-        _, offsets = await read_partition_offsets(session, topic, partition)
-        return MissingRecord(position, MissingRecordCause.DELETED, offsets)
+    offsets, part = await read_at_offset(session, topic, partition, offset)
+    if isinstance(part, MissingRecordCause):
+        return MissingRecord(position, part, offsets)
 
     try:
         found = _find_record(part, offset)
