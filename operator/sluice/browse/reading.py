@@ -32,8 +32,8 @@ from sluice.plan.browse.missing_record import MissingRecordCause, PartitionOffse
 from sluice.plan.browse.positions import replace_positions
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange, clamp_span
-from sluice.plan.kafka_types import TopicPartition, kafka_uuid
 from sluice.plan.text import format_count, name_items
+from sluice.plan.topic_partition import TopicPartition, kafka_uuid
 
 __all__ = ["BatchesRead", "PartitionSpan", "ResolvedRange", "read_batches", "read_records", "resolve_range"]
 

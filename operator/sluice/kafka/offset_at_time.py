@@ -10,7 +10,6 @@ from typing import Final, Protocol
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.record_times import TimeReader
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_at_time import (
     DISORDER_MS,
     DeletedRecords,
@@ -23,6 +22,7 @@ from sluice.plan.offset_at_time import (
     is_undated,
     limit_deletion,
 )
+from sluice.plan.topic_partition import TopicPartition
 
 _SAMPLE_BYTES: Final = 64 * 1024
 """Bytes that are read at one offset. A broker returns at least one whole batch."""

@@ -11,7 +11,6 @@ from sluice.kafka.admin.group_offsets import OffsetAndMetadata
 from sluice.kafka.record_errors import DoubtError, FencedError, PositionLostError
 from sluice.kafka.records.leader_epochs import UNKNOWN
 from sluice.kafka.wire.transaction import ProducerIdentity, Transactions
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import (
     Counts,
@@ -27,6 +26,7 @@ from sluice.plan.replay.position.offset_metadata import (
     transaction_of,
 )
 from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, RestoreNote
+from sluice.plan.topic_partition import TopicPartition
 
 TRANSACTION_TIMEOUT_MS: Final = 60_000
 

@@ -18,7 +18,7 @@ from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.kafka.offset_at_time import ONE_BATCH, PartitionOffset, ReadAt
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches
-from sluice.plan.kafka_types import OffsetAndTime, TopicPartition, partitions_by_topic
+from sluice.plan.topic_partition import OffsetAndTime, TopicPartition, partitions_by_topic
 
 LATEST: Final = -1
 EARLIEST: Final = -2

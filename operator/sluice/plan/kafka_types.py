@@ -1,43 +1,23 @@
-"""Observed state of Kafka: plain values that the clients return and that plans decide on."""
+"""Observed state of Kafka: plain values that the clients return and that plans decide on.
+
+Workers and some commands need only a few of these classes, and import them from their own modules to start sooner.
+"""
 
 from __future__ import annotations
 
-import base64
-import uuid
-from collections import defaultdict
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, field
-from functools import lru_cache
+from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-
-class TopicPartition(NamedTuple):
-    """One partition of a topic."""
-
-    topic: str
-    partition: int
-
-    def __str__(self) -> str:
-        return f"{self.topic}-{self.partition}"
-
-
-def partitions_by_topic(partitions: Iterable[TopicPartition]) -> dict[str, list[int]]:
-    """Numbers of partitions by topic, as requests have them."""
-    topics: dict[str, list[int]] = defaultdict(list)
-    for topic, partition in partitions:
-        topics[topic].append(partition)
-    return topics
-
-
-@lru_cache(maxsize=16_384)
-def shared_partition(topic: str, partition: int) -> TopicPartition:
-    """An interned `TopicPartition`, which saves memory when thousands of groups name the same partition."""
-    return TopicPartition(topic, partition)
-
-
-def format_kafka_id(value: uuid.UUID) -> str:
-    """A UUID as Kafka prints it: 22 characters of URL-safe base64."""
-    return base64.urlsafe_b64encode(value.bytes).decode().rstrip("=")
+from sluice.plan.group_description import SHARE as SHARE
+from sluice.plan.group_description import STREAMS as STREAMS
+from sluice.plan.group_description import GroupDescription as GroupDescription
+from sluice.plan.topic_partition import OffsetAndTime as OffsetAndTime
+from sluice.plan.topic_partition import TopicPartition as TopicPartition
+from sluice.plan.topic_partition import format_kafka_id as format_kafka_id
+from sluice.plan.topic_partition import kafka_uuid as kafka_uuid
+from sluice.plan.topic_partition import partitions_by_topic as partitions_by_topic
+from sluice.plan.topic_partition import shared_partition as shared_partition
 
 
 @dataclass(frozen=True, slots=True)
@@ -238,27 +218,6 @@ class LogDir:
     replicas: Collection[LogDirReplica]
 
 
-SHARE: Final = "share"
-"""`protocol_type` of share groups, which have no committed offsets."""
-STREAMS: Final = "streams"
-"""`protocol_type` of groups of Kafka Streams' newer protocol."""
-
-
-@dataclass(frozen=True, slots=True)
-class GroupDescription:
-    """A group as its coordinator sees it. A group that doesn't exist is ``Dead`` without members."""
-
-    group_id: str
-    state: str
-    protocol_type: str
-    members: int
-
-    @property
-    def empty(self) -> bool:
-        """Whether no client is a member: only then can offsets be altered."""
-        return self.members == 0 and self.state in ("Empty", "Dead")
-
-
 @dataclass(frozen=True, slots=True)
 class GroupMember:
     """A client in a group; ``host`` is its address as the coordinator saw it."""
@@ -266,18 +225,6 @@ class GroupMember:
     member_id: str
     client_id: str
     host: str
-
-
-@dataclass(frozen=True, slots=True)
-class OffsetAndTime:
-    """An offset found by time: ``offset`` is None if no record is that late; ``timestamp_ms`` is the record's own.
-
-    For a partition's end offset, ``leader_epoch`` is the leader's epoch; -1 if it isn't known.
-    """
-
-    offset: int | None
-    timestamp_ms: int | None
-    leader_epoch: int = field(default=-1, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -330,11 +277,6 @@ class AclBinding(NamedTuple):
     host: str
     operation: str
     permission: str
-
-
-def kafka_uuid(kafka_id: str) -> uuid.UUID:
-    """Parse a topic or cluster id in Kafka's base64 form."""
-    return uuid.UUID(bytes=base64.urlsafe_b64decode(kafka_id + "=="))
 
 
 def list_leaderless(topics: Iterable[TopicDescription]) -> list[TopicPartition]:

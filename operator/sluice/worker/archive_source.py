@@ -17,7 +17,7 @@ from sluice.archive.replay_read_grants import ArchiveGrant, GrantWindow
 from sluice.kafka.record_errors import DoubtError
 from sluice.kafka.records.batch import FRAME, make_empty_batch
 from sluice.plan.archive.commits import Chunk, PartitionId
-from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.archive_chunks import ChunkLoader, PackReader
 from sluice.worker.assignment import ArchiveReading
 from sluice.worker.chunk_batches import find_batches

@@ -32,8 +32,8 @@ from typing import TYPE_CHECKING, Final
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.record_errors import DoubtError, FencedError, ReplayError
 from sluice.kafka.replay_positions import Position
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import Assignment
 from sluice.worker.deduplication_scans import ScanCallbacks
 from sluice.worker.errors import GaveUpError, RangeLostError

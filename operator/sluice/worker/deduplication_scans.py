@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.leader_epochs import LeaderEpochs
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.errors import GaveUpError
 from sluice.worker.selection.pass_through_or_repack import Follow, PartitionSelection

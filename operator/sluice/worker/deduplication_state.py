@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from sluice.concurrent_tasks import run_concurrently
-from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.deduplication_scans import PartitionScan, ScanCallbacks, resume_scans, run_scans
 from sluice.worker.partition import PartitionCopy

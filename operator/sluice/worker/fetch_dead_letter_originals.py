@@ -14,7 +14,7 @@ from sluice.kafka.records.batch import AbortedTransaction
 from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.column_row_conversion import read_row
 from sluice.kafka.records.columns import RecordColumns
-from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.deduplication_scans import PartitionScan, ScanCallbacks, resume_scans, run_scans
 from sluice.worker.partition import PartitionCopy

@@ -54,8 +54,8 @@ from sluice.kafka.wire.fetch_produce import (
 )
 from sluice.kafka.wire.hanging_transactions import end_hanging_transactions
 from sluice.kafka.wire.transaction import CONCURRENT_TRANSACTIONS, NOBODY, ProducerIdentity
-from sluice.plan.kafka_types import TopicPartition, kafka_uuid
 from sluice.plan.replay.position.offset_metadata import Counts
+from sluice.plan.topic_partition import TopicPartition, kafka_uuid
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import DamagedError
 from sluice.worker.kafka_source import KafkaSource

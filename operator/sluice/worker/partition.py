@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sluice.kafka.records.batch import max_timestamp
 from sluice.kafka.replay_positions import Position
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_ranges import OffsetRanges
 from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import Counts, PartitionOwner
 from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, RestoreNote
 from sluice.plan.replay.position.source_target_offset_mapping import note_written
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import TopicRoute
 from sluice.worker.pace.original_timing import EventClock, Rhythm
 from sluice.worker.selection.pass_through_or_repack import Follow, PartitionSelection

@@ -13,9 +13,9 @@ from typing import Final
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.leader_epochs import ReplacedError
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import InvalidSample
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.errors import RangeLostError
 from sluice.worker.pace.rate import RateLimit

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol
 
 from sluice.kafka.replay_positions import Position
-from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.partition import Outbox
 from sluice.worker.source import SearchableSource
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 from sluice.kafka.records.batch import NONE_PIPED, AbortedTransaction
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.kafka.records.zero_copy import Pipe
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+from sluice.plan.topic_partition import TopicPartition
 
 if TYPE_CHECKING:
     from sluice.kafka.records.codec import Ints, Mask

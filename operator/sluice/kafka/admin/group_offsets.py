@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from kafka.protocol.consumer import OffsetCommitRequest, OffsetFetchRequest
 
-from sluice.plan.kafka_types import TopicPartition, partitions_by_topic
+from sluice.plan.topic_partition import TopicPartition, partitions_by_topic
 
 _BY_NAME: Final = 9
 """Highest version of both requests that says topics by name rather than by id."""

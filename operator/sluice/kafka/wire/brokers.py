@@ -14,7 +14,7 @@ from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError, code_n
 from sluice.kafka.record_errors import DeniedError, DoubtError, MissingPermissionError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.connection import Connection
-from sluice.plan.kafka_types import TopicPartition, format_kafka_id
+from sluice.plan.topic_partition import TopicPartition, format_kafka_id
 
 TRANSACTION: Final = CoordinatorType.TRANSACTION
 GROUP: Final = CoordinatorType.GROUP

@@ -26,7 +26,7 @@ from sluice.kafka.wire.fetch_produce import (
     fetch_throttle,
 )
 from sluice.kafka.wire.incoming import Layout
-from sluice.plan.kafka_types import OffsetAndTime, TopicPartition, kafka_uuid, partitions_by_topic
+from sluice.plan.topic_partition import OffsetAndTime, TopicPartition, kafka_uuid, partitions_by_topic
 
 OFFSET_OUT_OF_RANGE: Final = 1
 EARLIEST: Final = -2

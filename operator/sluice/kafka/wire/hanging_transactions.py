@@ -23,7 +23,7 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.record_errors import DeniedError, RefusedError
 from sluice.kafka.wire.brokers import BrokerConnections, raise_session_error
 from sluice.kafka.wire.transaction import ProducerIdentity, Transactions
-from sluice.plan.kafka_types import TopicPartition, partitions_by_topic
+from sluice.plan.topic_partition import TopicPartition, partitions_by_topic
 
 log = logging.getLogger(__name__)
 

@@ -12,7 +12,7 @@ from sluice.kafka.record_errors import DoubtError, MissingPermissionError, Repla
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.connection import REQUEST_SECONDS
 from sluice.kafka.wire.fetch_produce import PRODUCE, PRODUCE_BY_ID, BatchToSend, produce_request, read_produce_response
-from sluice.plan.kafka_types import TopicPartition, kafka_uuid
+from sluice.plan.topic_partition import TopicPartition, kafka_uuid
 
 _PURPOSE: Final = "records"
 

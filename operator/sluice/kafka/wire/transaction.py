@@ -27,7 +27,7 @@ from sluice.kafka.admin.group_offsets import OffsetAndMetadata, split_offsets
 from sluice.kafka.errors import code_name
 from sluice.kafka.record_errors import FencedError
 from sluice.kafka.wire.brokers import GROUP, TRANSACTION, BrokerConnections, Response, raise_session_error
-from sluice.plan.kafka_types import TopicPartition, partitions_by_topic
+from sluice.plan.topic_partition import TopicPartition, partitions_by_topic
 
 CONCURRENT_TRANSACTIONS: Final = 51
 INVALID_PRODUCER_EPOCH: Final = 47

@@ -15,9 +15,9 @@ from sluice.api.group_lag import LagExcess, LagLimit, LagReport, PartitionLag
 from sluice.api.objects import ConsumerGroup, find_condition
 from sluice.api.reasons import Reason
 from sluice.plan.group.members import AssignedMember, Membership, shorten_name
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.released_messages import translate_lag_message
 from sluice.plan.text import format_count
+from sluice.plan.topic_partition import TopicPartition
 
 if TYPE_CHECKING:
     from sluice.api.group import ConsumerGroupSpec, LagObjective

@@ -8,7 +8,8 @@ from datetime import datetime
 from itertools import groupby, islice
 from typing import TYPE_CHECKING, Final
 
-from sluice.plan.kafka_types import STREAMS, GroupDescription, TopicPartition
+from sluice.plan.group_description import STREAMS, GroupDescription
+from sluice.plan.topic_partition import TopicPartition
 
 if TYPE_CHECKING:
     from sluice.api.group_lag import MembershipStatus

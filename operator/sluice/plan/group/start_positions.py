@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from sluice.api.choices import StartFrom
-from sluice.api.group import ConsumerGroupSpec
 from sluice.api.objects import Cluster, ConsumerGroup
-from sluice.plan.kafka_types import TopicDescription, TopicPartition, shared_partition
 from sluice.plan.ownership import is_status_of_kafka, name_in_kafka
+from sluice.plan.topic_partition import TopicPartition, shared_partition
+
+if TYPE_CHECKING:
+    from sluice.api.group import ConsumerGroupSpec
+    from sluice.plan.kafka_types import TopicDescription
 
 
 def group_id(group: ConsumerGroup) -> str:

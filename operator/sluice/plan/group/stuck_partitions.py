@@ -11,9 +11,9 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.plan.group.lag import Lag, PartitionEnds
 from sluice.plan.group.members import AssignedMember
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.text import format_count
 from sluice.plan.times import format_time, guess_time
+from sluice.plan.topic_partition import TopicPartition
 
 STUCK_SECONDS: Final = 300.0
 """Kafka's default of ``max.poll.interval.ms``: the longest that a healthy consumer works without a poll."""

@@ -36,7 +36,7 @@ from sluice.kafka.wire.fetch_loop import OFFSET_OUT_OF_RANGE, fetch_partitions
 from sluice.kafka.wire.fetch_produce import FetchedPartition, WantedPartition
 from sluice.plan.archive.commits import KeyId, PartitionId
 from sluice.plan.archive.writer_full_copy_decisions import choose_keys, format_key_day
-from sluice.plan.kafka_types import kafka_uuid
+from sluice.plan.topic_partition import kafka_uuid
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.batches import CHUNK_BYTES, split_runs
 from sluice.worker.archiver.kafka_metadata_polling import Address, WriterAdmin

@@ -24,7 +24,9 @@ from sluice.plan.archive.reading_order import are_unchanged, order_ends
 from sluice.plan.archive.topic_defaults import find_topic_defaults
 from sluice.plan.archive.writer_full_copy_decisions import list_other_topics, select_recorded_acls
 from sluice.plan.commit_metadata import select_streams_metadata
-from sluice.plan.kafka_types import SHARE, AclBinding, ConfigValue, TopicDescription, TopicPartition
+from sluice.plan.group_description import SHARE
+from sluice.plan.kafka_types import AclBinding, ConfigValue, TopicDescription
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 
 _COMPACTION: Final = ("cleanup.policy", "delete.retention.ms")

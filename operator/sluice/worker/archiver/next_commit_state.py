@@ -34,7 +34,7 @@ from sluice.plan.archive.commits import (
 from sluice.plan.archive.full_copy_schedule import FullCopySchedule
 from sluice.plan.archive.purged_records import MOST_DROPPED_POINTS, find_owner_offset
 from sluice.plan.archive.repairs import Repair, choose_repair
-from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.archiver.assignment import WriterTopics
 from sluice.worker.archiver.batches import BatchRun
 from sluice.worker.archiver.kafka_metadata_polling import SurveyedPartition, WriterSurvey

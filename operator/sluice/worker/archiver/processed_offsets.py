@@ -9,8 +9,8 @@ from sluice.kafka.admin.groups import GroupAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.archive.purged_records import find_owner_offset
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.streams_applications import list_possible_owners
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.archiver.kafka_metadata_polling import WriterSurvey
 from sluice.worker.archiver.next_commit_state import FollowedPartition
 

@@ -28,7 +28,7 @@ from sluice.kafka.wire.fetch_loop import fetch_partitions
 from sluice.kafka.wire.fetch_produce import FetchedPartition, WantedPartition
 from sluice.plan.archive.commits import Chunk, KeyId, PartitionId
 from sluice.plan.archive.tails import MOST_TAIL_CHUNKS, NOT_COMMITTED
-from sluice.plan.kafka_types import TopicPartition, kafka_uuid
+from sluice.plan.topic_partition import TopicPartition, kafka_uuid
 from sluice.worker.archiver.batches import CHUNK_BYTES, BatchRun, split_runs
 from sluice.worker.archiver.kafka_metadata_polling import Address, SurveyedPartition, WriterAdmin
 from sluice.worker.archiver.pack_upload_and_fencing import PackUploads

@@ -13,7 +13,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import GROUP, BrokerConnections, raise_session_error
 from sluice.kafka.wire.fetch_loop import EARLIEST, LATEST, list_offsets_request
 from sluice.kafka.wire.transaction import committed_offsets_request
-from sluice.plan.kafka_types import TopicPartition, partitions_by_topic
+from sluice.plan.topic_partition import TopicPartition, partitions_by_topic
 from sluice.worker.pace.pauses import LagRule, PauseGate
 
 log = logging.getLogger(__name__)

@@ -25,10 +25,10 @@ from sluice.kafka.record_errors import DoubtError
 from sluice.kafka.records.leader_epochs import UNKNOWN
 from sluice.plan.archive.amendments import Amendments
 from sluice.plan.archive.commits import Chunk, PartitionId, RestorePoint
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, DamagedRange, RestoreNote
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.plan.restore.unread_records import BoundarySearch, find_first_unread
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import ArchiveReading, Assignment
 from sluice.worker.chunk_batches import find_batches
 from sluice.worker.errors import ArchiveOutageError

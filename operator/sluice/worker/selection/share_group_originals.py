@@ -17,7 +17,7 @@ from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.column_row_conversion import RecordRow, read_row, rows_to_columns
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
-from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes, read_origin
 from sluice.worker.selection.deduplication_hash_table import EntryBudget, KeyTable
 

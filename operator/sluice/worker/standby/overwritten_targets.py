@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.leader_epochs import LeaderEpochs
-from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.source import BatchSource, FetchedBatches, WantedBatches
 
 _MARKER_BYTES: Final = 128

@@ -13,9 +13,9 @@ from sluice.kafka.records.compression import ZSTD
 from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.kafka.replay_positions import Position
 from sluice.manifests.names import OFFSET_MAP_TOPIC
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.standby.offset_map import MappedPartition, OffsetMapEncoder
 from sluice.plan.text import describe_partitions
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import Assignment
 from sluice.worker.copy_loop import Session
 from sluice.worker.errors import BadPlanError, GaveUpError

@@ -21,8 +21,8 @@ from sluice.archive.chain import commit_name
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.commits import GapCause, PartitionId, RestorePoint
 from sluice.plan.archive.tails import list_tail_ends
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import TARGET_TRUNCATED, RestoreNote
+from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import ArchiveReading, Assignment, StandbyCopy
 from sluice.worker.partition import PartitionCopy
 from sluice.worker.restore.join_chunks_across_commits import JOIN_BYTES, ChunkJoiner, JoinedBatches
