@@ -23,8 +23,14 @@ from sluice.cli.main import app
 HEAVY = {"aiohttp", "cryptography", "kafka", "kopf", "kubernetes", "numpy", "rich", "sluice.api.base", "yaml"}
 """``sluice.api.base`` stands for the models of the kinds. Typer itself imports pydantic, to check values."""
 
-HEAVY_FOR_LISTINGS = {"cryptography", "kafka", "kopf", "numpy", "rich.console", "sluice.api.cluster", "sluice.engine"}
-"""A listing of ReplayJobs needs the client of Kubernetes and the model of that kind, but none of these."""
+KIND_MODULES = ["archive", "cluster", "deleted_topic", "erasure", "group", "replay", "retention_hold", "topic", "user"]
+KIND_MODELS = {f"sluice.api.{module}" for module in [*KIND_MODULES, "schema"]}
+HEAVY_FOR_READING = {"cryptography", "kopf", "numpy", "rich.console", "sluice.engine", *KIND_MODELS}
+"""Commands that read need the client of Kubernetes, and perhaps that of Kafka and a few models, but none of these."""
+ADMIN_CLIENT = {"sluice.kafka.admin", "sluice.plan.kafka_types"}
+POD_MODELS = {"sluice.api.containers", "sluice.api.kubernetes"}
+SESSION = ["sluice.cli.kubernetes", "sluice.browse.user_secret_access", "sluice.browse.broker_port_forwarding"]
+"""The modules that a command imports when it connects to Kafka as a User."""
 
 COMPLETION_SCRIPT = """
 import sys
@@ -125,7 +131,24 @@ def api_with_one_replay_job(tmp_path, monkeypatch):
 def test_replays_are_listed_without_the_client_of_kafka_and_the_models_of_other_kinds():
     printed, packages = _run([["replay", "list"]])
     assert "orders" in printed
-    assert packages & HEAVY_FOR_LISTINGS == set()
+    assert packages & {*HEAVY_FOR_READING, "kafka", "sluice.api.replay_plan"} == set()
+
+
+@pytest.mark.parametrize(
+    ("modules", "unneeded"),
+    [
+        (["sluice.cli.browse.record_get", *SESSION], HEAVY_FOR_READING | POD_MODELS | ADMIN_CLIENT),
+        (["sluice.cli.browse.timeline", *SESSION], HEAVY_FOR_READING | POD_MODELS),
+        (["sluice.cli.status", *SESSION], HEAVY_FOR_READING | POD_MODELS),
+        (["sluice.cli.group_show"], HEAVY_FOR_READING - {"sluice.api.group"} | POD_MODELS | ADMIN_CLIENT | {"kafka"}),
+        (["sluice.worker.process"], {"sluice.api.base", "sluice.plan.kafka_types"}),
+    ],
+    ids=["topic get", "topic timeline", "status", "group show", "worker"],
+)
+def test_the_code_of_a_command_is_imported_without_the_models_and_clients_that_it_does_not_use(modules, unneeded):
+    script = f"import sys, {', '.join(modules)}; print(*sys.modules)"
+    run = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    assert set(run.stdout.split()) & unneeded == set()
 
 
 def test_a_command_has_the_same_help_and_completions_without_the_other_commands():

@@ -84,6 +84,22 @@ async def test_only_new_connections_wait_for_a_time_slot(monkeypatch: pytest.Mon
         await kube.close()
 
 
+async def test_a_command_opens_its_connections_without_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connections, "APART_SECONDS", 3600)
+    together = asyncio.Barrier(3)
+
+    async def answer(_: web.Request) -> web.Response:
+        await together.wait()
+        return web.json_response({"kind": "Version"})
+
+    app = web.Application()
+    app.router.add_get("/version", answer)
+    async with TestServer(app) as running, asyncio.timeout(20):
+        kube = Kube(Configuration(host=str(running.make_url("/")).rstrip("/")), is_paced=False)
+        await asyncio.gather(*(kube.version() for _ in range(3)))
+        await kube.close()
+
+
 async def test_closing_the_client_closes_its_idle_connections() -> None:
     closed = asyncio.Event()
 
