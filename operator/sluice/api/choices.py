@@ -1,4 +1,4 @@
-"""Choices that a spec gives and that workers use, too. No models here, without which workers start sooner."""
+"""Choices that a spec gives and that workers and commands use, too. They start sooner, because no models are here."""
 
 from __future__ import annotations
 
