@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final
@@ -27,7 +28,11 @@ _RESTARTING: Final = "If the broker is restarting, try again when it is ready"
 class PodRoute:
     """The way through the API server. It connects to no other pods than those of the cluster's brokers."""
 
-    def __init__(self, kube: Kube, cluster: Key | None) -> None:
+    def __init__(
+        self, kube: Kube, cluster: Key | None, on_login: Callable[[Connection], None] = Connection.close
+    ) -> None:
+        """``on_login`` takes over the connection of each survey that a broker has answered."""
+        self._on_login = on_login
         self._kube = kube
         self._cluster = cluster
         self._allowed = ForwardablePods("", {}, {})
@@ -172,6 +177,8 @@ class PodRoute:
         connection = await Connection.open(*split_address(settings.bootstrap_servers[0]), lambda: to_pod)
         try:
             response = await connection.call(MetadataRequest(topics=[], allow_auto_topic_creation=False))
-        finally:
+        except BaseException:
             connection.close()
+            raise
+        self._on_login(connection)
         return {(broker.host, broker.port): broker.node_id for broker in response.brokers}

@@ -79,13 +79,14 @@ async def open_session_as(kube: Kube, credentials: SessionCredentials) -> AsyncI
         NoUserError: the credentials can't be used.
         NoRouteError: the brokers can't be reached.
     """
+    user = credentials.user if isinstance(credentials, UserCredentials) else None
+    session = KafkaSession(credentials.settings, credentials.identity, credentials.cluster, user)
     async with AsyncExitStack() as stack:
         try:
-            settings = await stack.enter_async_context(open_route(kube, credentials.cluster, credentials.settings))
+            route = open_route(kube, credentials.cluster, credentials.settings, session.keep_spare)
+            session.settings = await stack.enter_async_context(route)
         except KafkaError as error:
             raise NoUserError(f"{credentials.identity} can't connect: {error}") from error
-        user = credentials.user if isinstance(credentials, UserCredentials) else None
-        session = KafkaSession(settings, credentials.identity, credentials.cluster, user)
         stack.push_async_callback(session.close)
         stack.callback(asyncio.create_task(_follow_secret(kube, session, credentials)).cancel)
         yield session

@@ -75,9 +75,9 @@ class _Retries:
         self._connected = False
         self.failing_since: float | None = None
 
-    async def connect(self, brokers: BrokerConnections) -> None:
-        """Learn the leaders, and check that the topic is still the same."""
-        await brokers.start()
+    async def connect(self, brokers: BrokerConnections, *, briefly: bool = False) -> None:
+        """Learn the leaders, and check that the topic is still the same. ``briefly``: only a few requests follow."""
+        await brokers.start(self._session.take_spare() if briefly else None)
         self._connected = True
         try:
             await brokers.load([(self._topic, "")])
@@ -140,7 +140,7 @@ async def resolve_range(
     retries = _Retries(session, topic)
     while True:
         async with retries.attempt() as brokers:
-            await retries.connect(brokers)
+            await retries.connect(brokers, briefly=True)
             offsets = await _list_partition_offsets(brokers, topic, bounds.partitions)
             spans = [clamp_span(number, 0, own.stable, own.earliest, own.stable) for number, own in offsets.items()]
             found = ResolvedRange(retries.topic_id, tuple(spans), read_to_end=read_to_end, partitions=bounds.partitions)
@@ -169,7 +169,7 @@ async def read_at_offset(
     retries = _Retries(session, topic)
     while True:
         async with retries.attempt() as brokers:
-            await retries.connect(brokers)
+            await retries.connect(brokers, briefly=True)
             offsets = await _list_partition_offsets(brokers, topic, [partition])
             if cause := offsets[partition].rule_out(offset):
                 return offsets[partition], cause

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from sluice.browse.session import NoRouteError
 from sluice.kafka.settings import ConnectionSettings, split_address, with_port
-from sluice.kafka.wire.connection import CONNECT_SECONDS, connect_socket
+from sluice.kafka.wire.connection import CONNECT_SECONDS, Connection, connect_socket
 from sluice.plan.browse.service_pods import parse_service_address
 
 if TYPE_CHECKING:
@@ -23,18 +23,21 @@ _HEAD_START_SECONDS: Final = 0.3
 
 @asynccontextmanager
 async def open_route(
-    kube: Kube, cluster: Key | None, settings: ConnectionSettings
+    kube: Kube,
+    cluster: Key | None,
+    settings: ConnectionSettings,
+    on_login: Callable[[Connection], None] = Connection.close,
 ) -> AsyncIterator[ConnectionSettings]:
     """The settings by which the cluster can be reached during the block.
 
     Raises: NoRouteError: there is no way. KafkaError: brokers refuse the credentials.
 
     Both a direct connection and a port-forward are tried, and the direct one gets a short head start.
-    ``cluster`` is None if no MessagingCluster is known for the address.
+    ``cluster`` is None if no MessagingCluster is known for the address. ``on_login`` is as in `PodRoute`.
     """
     from sluice.browse.broker_port_forwarding import PodRoute
 
-    route = PodRoute(kube, cluster)
+    route = PodRoute(kube, cluster, on_login)
     direct = asyncio.create_task(find_direct_obstacle(settings))
 
     # From here, a name inside of Kubernetes may lead to another server, and only TLS would reveal that.

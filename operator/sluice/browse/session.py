@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from sluice.api.reasons import Reason
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
@@ -15,6 +16,9 @@ if TYPE_CHECKING:
     from sluice.api.objects import Key
     from sluice.browse.user_pool import UserPool
     from sluice.kafka.admin.client import KafkaAdmin
+    from sluice.kafka.wire.connection import Connection
+
+_SPARE_SECONDS: Final = 1.0
 
 
 class BrowseError(Exception):
@@ -63,6 +67,7 @@ class KafkaSession:
         self.expected_denial: str | None = None
         self._admin: KafkaAdmin | None = None
         self._refusal: str | None = None
+        self._spare: Connection | None = None
 
     @property
     def settings(self) -> ConnectionSettings:
@@ -102,6 +107,21 @@ class KafkaSession:
         finally:
             brokers.close()
 
+    def keep_spare(self, connection: Connection) -> None:
+        """Keep the connection that has tested the route for a moment, since a login by port-forward is slow."""
+        self._close_spare()
+        self._spare = connection
+        asyncio.get_running_loop().call_later(_SPARE_SECONDS, self._close_spare)
+
+    def take_spare(self) -> Connection | None:
+        """The kept connection, if it is still open. Use it only briefly, because it never gets renewed credentials."""
+        spare, self._spare = self._spare, None
+        return None if spare is None or spare.closed else spare
+
+    def _close_spare(self) -> None:
+        if spare := self.take_spare():
+            spare.close()
+
     def advise_acl(self, acl: str) -> str:
         """The solution to a missing ACL, such as ``Write``. Without a User, there may be no other User to choose."""
         return f"{'give that user' if self.user is None else 'choose a User with'} an ACL for {acl}"
@@ -118,6 +138,7 @@ class KafkaSession:
         )
 
     async def close(self) -> None:
-        """End the admin client's connections."""
+        """End the admin client's connections, and the spare one."""
+        self._close_spare()
         if self._admin is not None:
             await self._admin.close()

@@ -129,7 +129,9 @@ async def open_config_session(
 
                 kube = await stack.enter_async_context(open_kubernetes(context))
                 routed = cluster or await _find_own_cluster(kube, settings)
-                session.settings = await stack.enter_async_context(open_route(kube, routed, settings))
+                session.settings = await stack.enter_async_context(
+                    open_route(kube, routed, settings, session.keep_spare)
+                )
             stack.push_async_callback(session.close)
             if cluster is not None:
                 await require_same_kafka(kube, session, cluster)

@@ -57,13 +57,16 @@ class BrokerConnections:
         """Finalised feature levels, as the first broker told them."""
         return self._bootstrap.features if self._bootstrap else {}
 
-    async def start(self) -> None:
-        """Connect to the first bootstrap server that answers.
+    async def start(self, opened: Connection | None = None) -> None:
+        """Connect to the first bootstrap server that answers, or take over a connection that was ``opened`` to one.
 
         Raises:
             KafkaUnreachableError: none does.
             KafkaRefusedError: the credentials aren't accepted.
         """
+        if opened is not None:
+            self._bootstrap = opened
+            return
         problems = []
         for server in self._settings().bootstrap_servers:
             host, _, port = server.rpartition(":")
