@@ -3,11 +3,14 @@
 A benchmark starts its measured process with the variables of `select_code`. That process then imports the package
 ``sluice`` of the release, but the same Python, the same libraries and the current benchmark. A ratio therefore shows
 only what has changed in Sluice's own code.
+
+A release that connects over TLS needs a broker that was started with ``strict_ca``.
 """
 
 from __future__ import annotations
 
 import compileall
+import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
@@ -37,6 +40,11 @@ def select_code(code: str) -> Mapping[str, str]:
     # Otherwise the first run would be charged with the time and the memory that compiling takes.
     compileall.compile_dir(package, quiet=1)
     return {"PYTHONPATH": f"{package}:{ROOT}"}
+
+
+def make_environment(code: str) -> dict[str, str]:
+    """This process's environment with the variables of `select_code`."""
+    return {**os.environ, **select_code(code)}
 
 
 def take_turns[Contestant](contestants: Sequence[Contestant], rounds: int) -> Iterator[Contestant]:

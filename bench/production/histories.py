@@ -1,4 +1,8 @@
-"""Drawn histories of a cluster in production: on this package, and on those of earlier releases with known defects."""
+"""Drawn histories of a cluster in production: on this package, and on those of earlier releases with known defects.
+
+A history takes about 7 seconds of CPU time on a 2 GHz Xeon. Histories accumulate over runs, unless you pass ``--anew``.
+To repeat the test of the earlier releases, pass ``--rediscover``.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,8 @@ from typing import Any, Final
 from bench.common import keep_part
 from bench.production.results import AT_LEAST, PartResult
 from bench.simulation import histories
-from bench.simulation.rediscovery import RELEASE_0_3, RELEASE_0_4, Symptom, rediscover
+from bench.simulation.rediscovery import Symptom, rediscover
+from e2e.support.releases import FOURTH, THIRD
 
 _SERIES: Final = histories.HistorySeries(1_000_001, 25, ("--theme", "production"))
 _ROLLBACK: Final = "an upgrade is rolled back only if the new revision is at fault"
@@ -45,8 +50,8 @@ _DEFECTS_OF_0_4: Final = {
     "the machine of a hung broker can't be drained": "a broker that Kafka has fenced for minutes may be evicted",
 }
 _SEARCHES: Final = {
-    "rediscovered": (RELEASE_0_3, _DEFECTS_OF_0_3),
-    "rediscovered_in_0_4": (RELEASE_0_4, _DEFECTS_OF_0_4),
+    "rediscovered": (THIRD, _DEFECTS_OF_0_3),
+    "rediscovered_in_0_4": (FOURTH, _DEFECTS_OF_0_4),
 }
 """The searches, by the key under which their results are stored."""
 

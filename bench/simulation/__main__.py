@@ -1,6 +1,14 @@
 """``python -m bench.simulation``: random histories of the whole operator, and the cost of large and of many replays.
 
 The exit code is 1 if a figure misses its goal.
+
+A history takes about a second of CPU time on average, and the most expensive themes run less often than the others.
+Each run adds its histories to those in the result file, so you can interrupt it. Each run first repeats the seeds that
+have ever failed, so ``--only histories --histories 0`` checks the fixes without drawing more seeds.
+
+In the result file, ``first_violations`` lists the new seeds that failed, by check, and ``violations`` lists those that
+still fail. The file also lists the fields and enum values that the latest new seeds never set, and the pairs of
+features that never met.
 """
 
 from __future__ import annotations
@@ -15,7 +23,8 @@ from bench.common import keep_part
 from bench.simulation import histories, scale
 from bench.simulation.histories import ROOT
 from bench.simulation.known_defects import DEAD_LETTER_SYMPTOMS, SYMPTOMS
-from bench.simulation.rediscovery import RELEASE_0_3, RELEASE_0_5, rediscover
+from bench.simulation.rediscovery import rediscover
+from e2e.support.releases import FIFTH, THIRD
 from tests.simulation.coverage.fields import list_fields
 from tests.simulation.coverage.pairs import list_pairs
 
@@ -65,12 +74,12 @@ def _count_rediscovered(_: argparse.Namespace) -> Part:
 
 
 def _search_previous_release(_: argparse.Namespace) -> Part:
-    found = rediscover(RELEASE_0_3, SYMPTOMS)
+    found = rediscover(THIRD, SYMPTOMS)
     return {"second_findings_rediscovered": len(found["defects"])}, found
 
 
 def _search_dead_letter_defects(_: argparse.Namespace) -> Part:
-    found = rediscover(RELEASE_0_5, DEAD_LETTER_SYMPTOMS)
+    found = rediscover(FIFTH, DEAD_LETTER_SYMPTOMS)
     return {"dead_letter_findings_rediscovered": len(found["defects"])}, found
 
 
@@ -91,7 +100,9 @@ PARTS: Final = {
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the chosen parts. The result file keeps the figures of the other parts."""
-    parser = argparse.ArgumentParser(prog="python -m bench.simulation", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.simulation", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--only", action="append", choices=PARTS, help="measure only this part (can be repeated)")
     parser.add_argument("--output", type=Path, default=RESULTS, help="path of the result file")
     histories.add_arguments(parser.add_argument_group(histories.PART), int(AT_LEAST["histories"]))

@@ -1,30 +1,25 @@
 """The known defects of an earlier release that today's histories find in its package, CRDs and chart.
 
-`rediscover` runs this module in a process that has that package first in ``PYTHONPATH``.
+`rediscover` runs this module in a process that imports that package, and draws up to 100 histories of each theme. These
+histories continue after a failed check, and a defect is recognized by the check that fails and by the details of the
+failure.
 """
 
 from __future__ import annotations
 
 import json
 import re
-import shutil
-import subprocess
 import sys
-import tempfile
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
-from bench.simulation.histories import ROOT, run_module
+from bench.earlier_release import select_code
+from bench.simulation.histories import run_module
 from tests.simulation.history import draw
 from tests.simulation.launch import prepare_process
 from tests.simulation.simulation import Simulation
 
-RELEASE_0_3: Final = "a59a791f"
-RELEASE_0_4: Final = "6dc17d0b"
-RELEASE_0_5: Final = "b091b28b"
-_CODEC: Final = "operator/sluice/kafka/records/libcodec.so"
 _MOST_HISTORIES: Final = 100
 """The largest number of histories for each theme."""
 
@@ -38,12 +33,7 @@ class Symptom(NamedTuple):
 
 def rediscover(release: str, symptoms: Mapping[str, Symptom]) -> dict[str, Any]:
     """The release's commit, and the first history that shows each of these defects in it."""
-    with tempfile.TemporaryDirectory() as folder:
-        command = ["git", "archive", release, "operator", "crds", "helm"]
-        archive = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
-        subprocess.run(["tar", "--extract", "--no-same-owner", "-C", folder], input=archive, check=True)
-        shutil.copy(ROOT / _CODEC, Path(folder, _CODEC))  # today's codec has all functions of that release's
-        defects = run_module("bench.simulation.rediscovery", [json.dumps(symptoms)], PYTHONPATH=f"{folder}/operator")
+    defects = run_module("bench.simulation.rediscovery", [json.dumps(symptoms)], **select_code(release))
     return {"package": release, "defects": defects}
 
 

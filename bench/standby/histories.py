@@ -1,6 +1,9 @@
 """``python -m bench.standby.histories``: drawn histories of a standby, on this package and on earlier releases.
 
 The exit code is 1 if a figure misses its goal.
+
+A run draws 500 new histories of the simulation's ``standby`` theme, and needs no servers. The first run also draws up
+to 100 histories against each of the releases 0.4.0 and 0.5.0, and counts how many of their known defects break a check.
 """
 
 from __future__ import annotations
@@ -12,8 +15,9 @@ from typing import Any, Final
 
 from bench.common import keep_part
 from bench.simulation import histories
-from bench.simulation.rediscovery import RELEASE_0_4, RELEASE_0_5, Symptom, rediscover
+from bench.simulation.rediscovery import Symptom, rediscover
 from bench.standby.results import AT_LEAST, list_missed
+from e2e.support.releases import FIFTH, FOURTH
 
 _RESULTS: Final = histories.ROOT / "bench" / "results" / "standby.json"
 _SERIES: Final = histories.HistorySeries(3_000_001, 20, ("--theme", "standby"))
@@ -47,8 +51,8 @@ _DEFECTS_OF_0_5: Final = {
     "a few lost records make the standby delete a whole topic": f"{_KEPT}{_SOME} records .* and {_SOME} that it still",
 }
 _RELEASES: Final = {
-    "rediscovered": (RELEASE_0_4, DEFECTS_OF_0_4),
-    "rediscovered_in_0_5": (RELEASE_0_5, _DEFECTS_OF_0_5),
+    "rediscovered": (FOURTH, DEFECTS_OF_0_4),
+    "rediscovered_in_0_5": (FIFTH, _DEFECTS_OF_0_5),
 }
 
 
@@ -63,7 +67,11 @@ def _list_figures(total: Mapping[str, Any]) -> dict[str, float]:
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Add histories to those of earlier runs. The file keeps what it has of the benchmark's other parts."""
-    parser = argparse.ArgumentParser(prog="python -m bench.standby.histories", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.standby.histories",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
     histories.add_arguments(parser.add_argument_group(histories.PART), int(AT_LEAST["histories"]))
     parser.add_argument("--rediscover", action="store_true", help="look for the earlier releases' known defects again")
     parser.add_argument("--output", type=Path, default=_RESULTS, help="path of the result file")

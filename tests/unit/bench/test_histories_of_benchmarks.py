@@ -7,7 +7,7 @@ import pytest
 
 from bench.simulation import histories, rediscovery
 from bench.simulation.__main__ import main
-from e2e.support.releases import is_known
+from e2e.support.releases import THIRD, is_known
 from tests.simulation.coverage.pairs import list_pairs
 
 FIRST = 2_000_001
@@ -64,7 +64,7 @@ def test_blind_spots_are_those_that_all_of_the_latest_new_seeds_have(bench):
     assert measured["pairs_never_met"] == [f"left out by {FIRST + 200}", "left out by all"]
 
 
-@pytest.mark.skipif(not is_known(rediscovery.RELEASE_0_3), reason="a shallow clone lacks the release")
+@pytest.mark.skipif(not is_known(THIRD), reason="a shallow clone lacks the release")
 def test_the_simulation_runs_on_the_previous_release_and_finds_a_defect_there():
     symptom = rediscovery.Symptom("production", "stray folders whose records are safe are deleted")
-    assert rediscovery.rediscover(rediscovery.RELEASE_0_3, {"stray folders stay": symptom})["defects"]
+    assert rediscovery.rediscover(THIRD, {"stray folders stay": symptom})["defects"]

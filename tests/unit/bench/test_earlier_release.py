@@ -1,0 +1,48 @@
+"""A benchmark runs an earlier release in turns with the current code, and compares their medians."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from bench.earlier_release import (
+    CURRENT,
+    ReleaseComparison,
+    compare_with_release,
+    find_checkout,
+    make_environment,
+    take_turns,
+)
+from e2e.support.environment import ROOT
+from e2e.support.releases import FOURTH, is_known
+from sluice import __version__
+
+PROGRAM = "import bench, sluice; print(sluice.__version__, sluice.__file__, bench.__file__, sep='\\n')"
+NEEDS_RELEASE = pytest.mark.skipif(not is_known(FOURTH), reason="a shallow clone doesn't have the release")
+
+
+@pytest.mark.parametrize(
+    ("code", "version"), [(CURRENT, __version__), pytest.param(FOURTH, "0.4.0", marks=NEEDS_RELEASE)]
+)
+def test_a_process_imports_the_selected_package_and_the_current_benchmarks(code, version, tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "operator"))
+    output = subprocess.check_output(
+        [sys.executable, "-c", PROGRAM], env=make_environment(code), cwd=tmp_path, text=True
+    )
+    imported, package, benchmarks = output.splitlines()
+    assert imported == version
+    assert Path(package) == find_checkout(code) / "operator" / "sluice" / "__init__.py"
+    assert Path(benchmarks) == ROOT / "bench" / "__init__.py"
+
+
+def test_the_order_is_reversed_after_each_round():
+    assert "".join(take_turns("abc", 3)) == "abccbaabc"
+
+
+def test_the_ratio_compares_medians_so_that_one_disturbed_run_does_not_count():
+    seconds = {"old": iter([2, 2.5, 1]), CURRENT: iter([3, 30, 2.9])}
+    comparison = compare_with_release("old", lambda code: {"seconds": next(seconds[code])})
+    assert (comparison.median("seconds"), comparison.median("seconds", "old")) == (3, 2)
+    assert comparison.ratio("seconds") == 1.5
+    assert ReleaseComparison(**comparison.as_json()) == comparison
