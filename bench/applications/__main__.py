@@ -1,6 +1,25 @@
 """``python -m bench.applications``: Kafka Streams, Debezium and Flink in switchovers, failovers and restores.
 
 The exit code is 1 if a figure misses its goal, which includes that a round has failed or hasn't run yet.
+
+The regions are set up as in ``bench.standby``, and each round starts with new ones. The right results are computed from
+each application's input, which librdkafka or psql reads. A disaster kills the primary's broker, archive writer and
+operator.
+
+Each kind of recovery has three rounds, in which the applications run side by side. In round 3, another producer leaves
+a transaction open for at least 30 seconds before the recovery, in an unrelated topic and in partitions that the
+applications read and write. These are the applications:
+
+- ``streams`` (rounds 1 and 3): two Kafka Streams applications at 100 records a second, with the default commit
+  intervals. One processes exactly once, and has a global table, a repartition, a count and final window results. The
+  other counts at least once.
+- ``streams-protocol`` (round 2): the same applications with ``group.protocol=streams``.
+- ``debezium`` (all rounds): Kafka Connect with Debezium's PostgreSQL source and JDBC sink, which copy a table that
+  changes all the time. The benchmark installs PostgreSQL, curl and jq if they are missing.
+- ``flink`` (round 2): a Flink job with keyed state and an exactly-once sink.
+
+A run with ``--recovery``, ``--round`` or ``--application`` keeps the other results. If a round fails or misses a goal,
+its logs remain in the directory that the benchmark prints.
 """
 
 from __future__ import annotations
@@ -62,7 +81,9 @@ def _write_rounds(file: Path, recovery: Recovery, rounds: Sequence[Round]) -> No
 
 
 def _parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m bench.applications", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.applications", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "--recovery",
         action="append",

@@ -1,1 +1,1 @@
-"""The speed of writing and restoring an archive, compared with the limit and with another backup program."""
+"""The speed of writing and restoring an archive, compared with a raw uploader and with another backup program."""

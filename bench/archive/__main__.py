@@ -1,6 +1,13 @@
 """``python -m bench.archive``: an archive's speed, cost and safety, with a real broker and a real S3 server.
 
 The exit code is 1 if a figure misses its goal.
+
+The broker uses TLS, and SeaweedFS doesn't. The docstring of each part's module in ``bench/archive`` describes its
+method. These arguments run a single part or a quick trial:
+
+    --only histories --histories 100
+    --only faults --seed 7 --output /tmp/archive.json
+    --scale 0.05 --rounds 1 --peer-rounds 0 --output /tmp/archive.json
 """
 
 from __future__ import annotations
@@ -69,7 +76,7 @@ def measure_part(part: str, servers: ArchiveServers, options: argparse.Namespace
     """Run one part, and return its measurements as JSON."""
     scale, partitions = options.scale, max(10, round(_PARTITIONS * options.scale))
     if part == "year":
-        return {"partitions": partitions, "plans": list(map(asdict, asyncio.run(measure_year(servers, partitions))))}
+        return measure_year(servers, partitions)
     if part == "erasures":
         with servers.make_bucket() as bucket:
             return asdict(asyncio.run(measure_erasures(servers.s3, bucket, math.ceil(_COMMITS_A_DAY * scale))))
@@ -111,12 +118,14 @@ def _read_parts(file: Path) -> dict[str, Any]:
 
 
 def _parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m bench.archive", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.archive", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "--only", action="append", choices=PARTS, help="measure only this part, and keep the others' results"
     )
     parser.add_argument("--scale", type=float, default=1.0, help="share of records, partitions and faults, for a trial")
-    parser.add_argument("--rounds", type=int, default=5, help="number of copies by Sluice and by the limit")
+    parser.add_argument("--rounds", type=int, default=5, help="number of copies by Sluice and by the raw uploader")
     parser.add_argument(
         "--peer-rounds", type=int, default=2, help="number of copies by the peer (0 also skips its build)"
     )

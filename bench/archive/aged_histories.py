@@ -1,4 +1,9 @@
-"""Drawn histories of an archive that lives for three times ``keep``. Each run adds to those of earlier runs."""
+"""Drawn histories of an archive that lives for three times ``keep``. Each run adds to those of earlier runs.
+
+The part ``histories`` runs the simulation's ``ages`` theme, with test doubles of Kafka, Kubernetes, the bucket and
+Vault. A history takes about 12 seconds of CPU time on a 2 GHz Xeon. The seeds and flags work as in
+``bench.simulation``, so ``aged_violations`` counts only the histories that fail on the latest code.
+"""
 
 from __future__ import annotations
 

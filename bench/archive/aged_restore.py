@@ -1,4 +1,21 @@
-"""The restore of many quiet partitions with a long history, from a distant bucket, against a replay from Kafka."""
+"""The part ``aged``: restores of many quiet partitions with a long history, from a distant bucket.
+
+There are 100 topics with ten partitions each. In every archive commit, each partition receives one uncompressed batch
+of three records of 200 B, and a consumer group has a committed offset in the middle of each partition. The archives
+contain at least two rounds of full copies. A relay delays each request to the bucket by 20 ms. A restore is timed from
+the worker's start until the status is ``Completed``, and its records are counted. The replay that it is compared with
+copies the same batches from Kafka, and is timed until its worker exits.
+
+The hours are extrapolated from the two sizes in ``--commits``. For the figures with ``keep: 400d``, the archive
+writer's schedule of full copies runs for 400 days against a model of Kafka's default segments and cleaner, with 90 keys
+in each partition. The worst moment has seven days of history after a copy of three days' records, and two smaller
+archives with these proportions are restored. For topics that are kept for ever, the worst moment has 360 days of
+history after a copy of 360 days, and a third restore measures the cost of the copy.
+
+At the smaller size, the current worker takes turns with the worker of a release, under the same reconciler. The ratios
+compare the workers' CPU times, because a worker is busy for most of such a restore, and because other programs disturb
+the CPU time less than the elapsed time.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +37,10 @@ from bench.archive.quiet_history import COPY_COMMITS, KAFKA_ID, RECORDS, TABLE_B
 from bench.archive.scene import ArchiveServers, require_count, start_replay_worker, write_replay_files
 from bench.archive.worst_moment import WorstMoment, find_worst_moment
 from bench.archive.year import LATENCY_SECONDS
+from bench.earlier_release import CURRENT, ROUNDS, ReleaseComparison, take_turns
 from bench.replay.inputs import MAX_BATCH
 from e2e.support.kafka import read_in_batches
+from e2e.support.releases import FIFTH, FOURTH
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import BucketAddress, open_store
 from sluice.journal.replay_positions import commit_positions
@@ -42,6 +61,8 @@ from tests.simulation.bucket import make_root_key
 from tests.support.archives import parse_batches
 from tests.support.processes import free_port
 
+RELEASE_FOR_HISTORY: Final = FOURTH
+RELEASE_FOR_COMPACTED: Final = FIFTH
 _BASE_OFFSET_BYTES: Final = 8
 """A batch begins with its first offset, which a producer has to set to 0."""
 
@@ -101,13 +122,15 @@ class _DistantRestores:
             history = QuietHistory(repository, topics, commits, is_compacted=is_compacted)
             yield history, replace(address, endpoint=f"http://127.0.0.1:{self.relay.port}")
 
-    async def restore(self, history: QuietHistory, address: BucketAddress, commits: int, copied: int) -> dict[str, Any]:
+    async def restore(
+        self, history: QuietHistory, address: BucketAddress, commits: int, copied: int, code: str = CURRENT
+    ) -> dict[str, Any]:
         """Restore the newest point, which has so many ``commits`` after a full copy of so many batches."""
         servers = self.servers
         names = list(history.names.values())
         self.relay.requests.clear()
         async with (
-            restore_by_operator(servers, self.kubeconfig, address, names) as restored,
+            restore_by_operator(servers, self.kubeconfig, address, names, code) as restored,
             servers.connect() as admin,
         ):
             found = [await count_records(servers, one) for one in (await admin.describe_topics(names)).values()]
@@ -117,8 +140,19 @@ class _DistantRestores:
             else:
                 require_count("the restore", sum(found), len(history.places) * len(history.batches) * RECORDS)
         requests = len(self.relay.requests)
-        self.tell(f"  {commits} commits after a copy of {copied} batches: {restored}, {requests} requests")
+        self.tell(f"  {code}: {commits} commits after a copy of {copied} batches: {restored}, {requests} requests")
         return {"commits": commits, "copied": copied, "requests": requests, **asdict(restored)}
+
+    async def compare(
+        self, release: str, history: QuietHistory, address: BucketAddress, commits: int, copied: int
+    ) -> dict[str, Any]:
+        """Restore in turns with a release. Returns the current code's median run, with all in ``comparison``."""
+        restores: dict[str, list[dict[str, Any]]] = {release: [], CURRENT: []}
+        for code in take_turns(list(restores), ROUNDS):
+            restores[code].append(await self.restore(history, address, commits, copied, code))
+        runs = {code: [one["worker"] | {"seconds": one["seconds"]} for one in of] for code, of in restores.items()}
+        middle = sorted(restores[CURRENT], key=lambda one: one["seconds"])[ROUNDS // 2]
+        return middle | {"comparison": ReleaseComparison(release=release, runs=runs).as_json()}
 
 
 def _require_table(servers: ArchiveServers, history: QuietHistory, topic: str) -> None:
@@ -140,7 +174,10 @@ async def _measure_compacted(bench: _DistantRestores, sizes: Sequence[int], wors
         for commits, copied in zip(sizes, copies, strict=True):
             await history.copy_fully(copied)
             await history.grow(commits - COPY_COMMITS)
-            restores.append(await bench.restore(history, address, commits, copied))
+            if commits == sizes[0]:
+                restores.append(await bench.compare(RELEASE_FOR_COMPACTED, history, address, commits, copied))
+            else:
+                restores.append(await bench.restore(history, address, commits, copied))
     return restores
 
 
@@ -157,7 +194,7 @@ async def _measure_kept_for_ever(
         await history.grow(short - COPY_COMMITS)
         replay = await _measure_replay(bench.servers, history)
         bench.tell(f"  replay of {len(history.batches)} batches: {replay}")
-        restores = [await bench.restore(history, address, short, copied)]
+        restores = [await bench.compare(RELEASE_FOR_HISTORY, history, address, short, copied)]
         await history.grow(long - short)
         restores.append(await bench.restore(history, address, long, copied))
         copied = len(history.batches)
@@ -171,12 +208,14 @@ async def _measure(bench: _DistantRestores, sizes: Sequence[int], worst: Mapping
     compacted = await _measure_compacted(bench, sizes, worst["compacted"])
     for_ever, replay = await _measure_kept_for_ever(bench, sizes)
     workers = [restore.pop("worker") for restore in (*for_ever, *compacted)]
+    comparisons = {"history": for_ever[0].pop("comparison"), "compacted": compacted[0].pop("comparison")}
     return {
         "partitions": bench.partitions,
         "worst": {kind: moment._asdict() for kind, moment in worst.items()},
         "restores": for_ever[:2],
         "after_large_copy": for_ever[2],
         "compacted": compacted,
+        "comparisons": comparisons,
         "costs": {"replay": [asdict(replay)], "restore": workers},
     }
 

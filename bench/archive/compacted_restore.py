@@ -1,4 +1,10 @@
-"""The disk space that the restore of a compacted topic needs, compared with the size of the original topic."""
+"""The part ``compacted``: the disk space that the restore of a compacted topic needs, compared with the original's.
+
+The topic has two partitions with 10,500 keys each, values of 1 kB, and 60 updates of each key in random order. After
+the archive writer has archived the topic, Kafka compacts it to one record for each key, and the benchmark measures and
+deletes the topic. During the restore, the topic's files are measured 20 times per second. Afterwards, the records are
+counted, and librdkafka compares the keys and values.
+"""
 
 from __future__ import annotations
 

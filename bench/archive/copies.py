@@ -1,4 +1,18 @@
-"""Sluice, the limit and the peer take turns copying topics to a bucket and back. Every copy is counted."""
+"""Sluice, the raw uploader and the peer take turns copying topics to a bucket and back.
+
+An archive writer runs for months, so its speed is measured in the part ``tenfold``, with 30 million records of 200 B,
+after a first run that warms up the servers and restores the records. The other speeds and the CPU times come from the
+parts ``200 B`` and ``1 kB``, which use the replay benchmark's topics: 3 million records of 200 B with lz4, and 2
+million records of 1 kB with zstd. With 200 B, the S3 server uses more CPU than the archive writer and the broker
+together.
+
+Each tool runs as one process, whose startup is included in both the elapsed time and the CPU time. Sluice runs as
+``sluice archive-worker`` or ``sluice replay-worker``, started by the image's entrypoint and without Kubernetes.
+Archiving ends when the restore point is in the bucket, and restoring includes opening the archive.
+
+The records in every archive, upload and restored topic are counted. For each tool's first restore, librdkafka also
+compares the keys, values, timestamps and order with the source.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +36,7 @@ from bench.archive.peer import (
     write_restore_config,
 )
 from bench.archive.programs import MeasuredProgram, ProgramCost
+from bench.archive.results import label_contestant
 from bench.archive.scene import (
     ArchiveServers,
     BenchArchive,
@@ -68,7 +83,7 @@ class CopyContest:
                 cost = await limit.finish()
             records, done_at = limit.log.read_text().split()
             self._note("limit", replace(cost, seconds=round(float(done_at) - limit.started, 3)))
-            require_count("the limit's upload", int(records), self.records)
+            require_count("the raw uploader's upload", int(records), self.records)
 
     async def run_sluice(self, *, with_restore: bool = True) -> None:
         """Archive, and restore from that archive."""
@@ -150,7 +165,8 @@ class CopyContest:
 
     def _note(self, contestant: str, cost: ProgramCost) -> None:
         self.costs[contestant].append(cost)
-        self.tell(f"  {contestant}: {cost.seconds:.2f} s, CPU {cost.cpu_seconds:.2f} s, {cost.rss_mb:.0f} MB")
+        name = label_contestant(contestant)
+        self.tell(f"  {name}: {cost.seconds:.2f} s, CPU {cost.cpu_seconds:.2f} s, {cost.rss_mb:.0f} MB")
 
 
 async def _await_stable_ends(servers: ArchiveServers, topic: TopicDescription) -> list[int]:

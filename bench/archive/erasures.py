@@ -2,6 +2,15 @@
 
 The Archive's reconciler and the task of its Job are the product's, and the bucket is SeaweedFS. Kubernetes and Kafka
 are the simulation's doubles, whose clock skips through the nights.
+
+The part ``erasures`` archives 20 days of a topic with four partitions, with 24 archive commits per day and without
+``lock``. Each commit contains one record of 200 B for each of 100 customers. Every object that the archive writer
+stores also contains a record from another topic, so none of these objects can be deleted. One customer is then erased
+in each of 20 nights, and no records are added. At the end, the records are counted and the archive is verified.
+
+``erasure_growth`` compares the size of the bucket at noon after the last night with its size before the first night.
+``erasure_peak_growth`` is the growth just after a Job has run. ``erasure_reads_before`` and ``erasure_reads_after`` are
+the numbers of requests that a new reader needs for the whole topic.
 """
 
 from __future__ import annotations
@@ -15,7 +24,7 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any, Final, cast
 
-from bench.archive.year import WatchedStore
+from bench.archive.year_plan import WatchedStore
 from sluice.archive.catalog import MAX_OFFSET
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store

@@ -2,6 +2,18 @@
 
 It is killed in the middle of the deletion and of the locks. Its clock is the real one: a day, and then the hour before
 a deletion, pass by a change of ``status.retention.checkedAt``. A `RuntimeError` says what hasn't worked.
+
+The part ``expiry`` fills SeaweedFS with 260,000 archive commits, and the part ``expiry-minio`` fills MinIO with a tenth
+of that. The operator runs against a real API server and broker, with ``keep: 29d`` and ``Compliance`` locks.
+``expiry_rss_mb`` is its peak memory in either part, and a part fails if the operator reaches the chart's memory limit.
+
+The operator expires and deletes the oldest day, extends one day's locks for a hold, and plans a replay from the middle
+of the archive. At the same time, the verification command checks the whole archive. Each result is compared with the
+contents of the bucket.
+
+The commits are generated, and cover four partitions. Every commit of the two oldest days has an object with records,
+but only one in 30 of the later commits does, because filling the bucket takes most of the time. No archive writer runs,
+so the benchmark adds a commit every ten seconds itself.
 """
 
 from __future__ import annotations

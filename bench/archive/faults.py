@@ -1,7 +1,19 @@
-"""Faults while a writer follows mixed traffic, and then while its restore points are restored.
+"""The part ``faults``: faults while a writer follows mixed traffic, and then while its restore points are restored.
 
 Workers reach broker and bucket through relays. A fault counts only if it has met a worker, and the next one waits until
 work has gone on.
+
+The part has its own broker and a versioned bucket. A librdkafka client writes plain records and transactions, aborts
+three out of ten transactions, and commits offsets for three consumer groups.
+
+Workers are killed, sometimes while they are starting, or are frozen and resumed after their replacements have started.
+The relays drop responses from Kafka and from the bucket, and make the bucket hang or break its connections. The broker
+is also frozen and killed. Workers commit at least five times per second, so that many faults coincide with a commit. A
+restore worker reads far ahead, so each bucket fault starts together with a new worker.
+
+Every archive commit is compared with the source, and the archive is verified. The newest restore point is restored, and
+then earlier ones until all faults have been injected. librdkafka reads each restored record, and each group's
+translated offset must point to the same record as before.
 """
 
 from __future__ import annotations

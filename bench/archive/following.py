@@ -1,4 +1,9 @@
-"""A writer with its default interval follows many partitions that all get records."""
+"""The part ``following``: a writer with its default interval follows many partitions that all get records.
+
+The part writes to 100 topics with ten partitions each for 90 seconds, and checks the newest restore point ten times per
+second. It then restores everything, and lets a second archive catch up with all records. ``puts_per_minute`` doesn't
+include the objects that the operator writes, which amount to about one for every 64 archive commits.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,12 @@
-"""The requests of the operator's process and of the archive writer's, while no records arrive.
+"""The part ``idle``: the requests of the operator's process and of the archive writers, while no records arrive.
 
-Two Archives run side by side, one in a bucket without versions, and one in a bucket with versions and locks.
+Two Archives run side by side with a real API server, one in a bucket without versions, and one in a bucket with
+versions and ``Compliance`` locks. A relay in front of SeaweedFS counts all requests for 310 seconds after a warm-up,
+which includes one of the operator's openings of the archive.
+
+``idle_dollars_per_month`` prices 30 days of the more expensive bucket. The warm-up contains the hourly and daily checks
+and the creation of keys, so all its requests are added once for each hour, which overestimates them. One summary for
+every 64 archive commits is added by calculation. The part also records the size of archive commits.
 """
 
 from __future__ import annotations

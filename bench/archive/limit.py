@@ -1,7 +1,11 @@
 """``python -m bench.archive.limit <bootstrap> <folder> <url> <endpoint> <topic id> <end>…``: fetch, and upload.
 
-It has the writer's clients and sizes, but doesn't check, encrypt or commit, and fetches ahead while it copies.
-``folder`` has a writer's credentials. It prints the number of uploaded records, and the monotonic time at its end.
+This is the raw uploader, whose name in the results is ``limit``. It is a reference and not an upper bound. It uses the
+archive writer's clients, with fetches of 8 MiB and objects of 16 MiB. It is given the partitions' end offsets and
+fetches ahead, and it doesn't verify, encrypt or commit anything.
+
+``folder`` has a writer's credentials. The program prints the number of uploaded records, and the monotonic time of the
+end of its last upload.
 """
 
 from __future__ import annotations

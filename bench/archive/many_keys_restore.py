@@ -1,4 +1,11 @@
-"""The restore of one compacted partition with more keys than the default worker tracks in one pass."""
+"""The part ``many-keys``: the restore of a compacted partition with more keys than a default worker tracks in a pass.
+
+The partition has 5 million keys and ten updates of each key in random order, and is measured as in the part
+``compacted``. Keys and values have 8 bytes each, and the archive is generated with the archive writer's own code. The
+compacted size is calculated from the batches, with only the records that compaction leaves in each, and doesn't include
+Kafka's indexes. The result file also contains the duration, the worker's memory, and the passes of its scan, which the
+copy follows.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""A restore by the operator's reconciler, with a real API server. This module starts the worker, as a kubelet would."""
+"""A restore by the operator's reconciler, with a real API server. This module starts the worker, as a kubelet would.
+
+One worker restores into an external cluster without TLS. It runs the Job's command with the Job's volumes.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +18,7 @@ from typing import Any, Final
 from bench.archive.programs import SLUICE, MeasuredProgram, ProgramCost
 from bench.archive.scene import ROOT_KEY, ArchiveServers
 from bench.common import until
+from bench.earlier_release import CURRENT, make_environment
 from e2e.cluster.embedded import control_plane
 from sluice.archive.store import BucketAddress
 from sluice.engine.runtime.reconciler import Outcome
@@ -50,13 +54,16 @@ def start_api_server(servers: ArchiveServers) -> Iterator[Path]:
 
 @asynccontextmanager
 async def restore_by_operator(
-    servers: ArchiveServers, kubeconfig: Path, bucket: BucketAddress, topics: list[str]
+    servers: ArchiveServers, kubeconfig: Path, bucket: BucketAddress, topics: list[str], worker_code: str = CURRENT
 ) -> AsyncIterator[OperatedRestore]:
-    """Restore an archive's newest point into the broker. Its ``topics`` stay until the block ends."""
+    """Restore an archive's newest point into the broker. Its ``topics`` stay until the block ends.
+
+    The reconciler is always the current one, and the worker runs ``worker_code``.
+    """
     async with World(kubeconfig, f"restore-{uuid.uuid4().hex[:8]}", servers.plain.bootstrap, connects=True) as world:
         await serve_crds(world.as_user)
         await create_namespace(world.as_user, world.namespace)
-        yield await _restore(world, servers, bucket)
+        yield await _restore(world, servers, bucket, worker_code)
     async with servers.connect() as admin:
         names = [*topics, RECORD_TOPIC, audit.TOPIC]
 
@@ -67,7 +74,7 @@ async def restore_by_operator(
         await until(are_deleted)
 
 
-async def _restore(world: World, servers: ArchiveServers, bucket: BucketAddress) -> OperatedRestore:
+async def _restore(world: World, servers: ArchiveServers, bucket: BucketAddress, worker_code: str) -> OperatedRestore:
     await world.make_secret("bucket", bucket.credentials)
     await world.make_secret("root", {"key": ROOT_KEY})
     storage = {"url": bucket.url, "endpoint": bucket.endpoint, "region": bucket.region, "secretName": "bucket"}
@@ -90,7 +97,9 @@ async def _restore(world: World, servers: ArchiveServers, bucket: BucketAddress)
                 if not isinstance(outcome, Outcome) or (await world.condition(world.cluster))[1] == "RestoreBlocked":
                     raise RuntimeError(f"the restore has failed: {outcome!r}, {status}")
                 if worker is None and (jobs := await world.list("Job", "batch/v1")):
-                    pod = await start_pod(world.as_user, jobs[0], servers.make_pod_folder(), "--shard=0")
+                    pod = await start_pod(
+                        world.as_user, jobs[0], servers.make_pod_folder(), "--shard=0", code=worker_code
+                    )
                     worker = stack.enter_context(pod)
                 due = time.monotonic() + (outcome.requeue_after or 0)
                 while time.monotonic() < due:
@@ -103,7 +112,9 @@ async def _restore(world: World, servers: ArchiveServers, bucket: BucketAddress)
                     await asyncio.sleep(_LOOK_SECONDS)
 
 
-async def start_pod(kube: Kube, job: Mapping[str, Any], folder: Path, *options: str) -> MeasuredProgram:
+async def start_pod(
+    kube: Kube, job: Mapping[str, Any], folder: Path, *options: str, code: str = CURRENT
+) -> MeasuredProgram:
     """Write the volumes of a Job's pod into ``folder``, and start its command on them."""
     namespace = job["metadata"]["namespace"]
     pod = job["spec"]["template"]["spec"]
@@ -119,4 +130,4 @@ async def start_pod(kube: Kube, job: Mapping[str, Any], folder: Path, *options: 
             for name, text in (found or {})["data"].items():
                 (path / name).write_text(text)
     arguments = [f"{folder}{word}" if word.startswith("/") else word for word in container["command"][1:]]
-    return MeasuredProgram([*SLUICE, *arguments, *options], folder / "worker.log")
+    return MeasuredProgram([*SLUICE, *arguments, *options], folder / "worker.log", make_environment(code))

@@ -2,6 +2,11 @@
 
 ``python -m bench.archive.peer`` builds it ahead of a benchmark, and prints the program's path. The program takes the
 path of a configuration. Start it with an empty environment: variables of AWS would override the bucket's endpoint.
+
+The crate is compiled once with cargo, which takes more than 15 minutes. The build uses optimization level 3 and thin
+LTO, except for the SQLite and PDF code, which these runs don't use. With its default settings, the peer recompresses
+records with zstd and adds headers. The tuned peer uses lz4, no headers, segments of 32 MiB, and 4,000 records in each
+restored batch.
 """
 
 from __future__ import annotations

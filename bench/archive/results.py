@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from rich.table import Table
 
+from bench.earlier_release import CURRENT, SLOWDOWN_GOAL, ReleaseComparison
 from bench.simulation import histories
 
 AT_LEAST: Final = {
@@ -24,11 +25,11 @@ AT_MOST: Final = {
     "point_age_p99_s": 30,
     "puts_per_minute": 60,
     "worker_rss_mb": 250,
-    "aged_restore_30d_hours": 3,
-    "restore_400d_hours": 3,
+    "aged_restore_vs_release": SLOWDOWN_GOAL,
+    "restore_400d_vs_release": SLOWDOWN_GOAL,
     "compacted_restore_size": 3,
     "many_keys_restore_size": 1.5,
-    "plan_year_s": 5,
+    "plan_year_vs_release": SLOWDOWN_GOAL,
     "erasure_growth": 2.5,
     "expiry_rss_mb": 300,
     "idle_dollars_per_month": 5,
@@ -75,6 +76,14 @@ def _list_costs(parts: MeasuredParts) -> Iterator[tuple[str, str, Sequence[Mappi
         yield from ((name, contestant, costs) for contestant, costs in part.get("costs", {}).items())
 
 
+def _list_worker_sizes(parts: MeasuredParts) -> list[float]:
+    """The peak memory of each of the current code's workers, including those that took turns with a release."""
+    runs = [cost for _, who, costs in _list_costs(parts) if who in _OUR_WORKERS for cost in costs]
+    for comparison in parts.get("aged", {}).get("comparisons", {}).values():
+        runs += comparison["runs"][CURRENT]
+    return [run["rss_mb"] for run in runs]
+
+
 def _price_requests(counts: Mapping[str, int]) -> float:
     return sum(_DOLLARS[kind] * count for kind, count in counts.items())
 
@@ -99,6 +108,9 @@ def _compute_aged_figures(quiet: Mapping[str, Any]) -> dict[str, float]:
         "aged_restore_vs_replay": quiet["costs"]["replay"][0]["seconds"] / short["seconds"],
         "aged_restore_30d_hours": _extrapolate_hours(short, long, "commits", _COMMITS_OF_30_DAYS),
     }
+    if comparisons := quiet.get("comparisons"):
+        figures["aged_restore_vs_release"] = ReleaseComparison(**comparisons["history"]).ratio("cpu_seconds")
+        figures["restore_400d_vs_release"] = ReleaseComparison(**comparisons["compacted"]).ratio("cpu_seconds")
     if worst := quiet.get("worst"):
         smaller, larger = quiet["compacted"]
         figures["restore_400d_hours"] = _extrapolate_hours(smaller, larger, "commits", worst["compacted"]["commits"])
@@ -118,7 +130,7 @@ def compute_figures(parts: MeasuredParts) -> dict[str, float]:
         if ratios := _list_ratios(parts, *comparison, "cpu_seconds"):
             figures[name] = max(ratios)
             figures["cpu_vs_oso"] = max(figures.get("cpu_vs_oso", 0), *ratios)
-    if sizes := [cost["rss_mb"] for _, who, costs in _list_costs(parts) if who in _OUR_WORKERS for cost in costs]:
+    if sizes := _list_worker_sizes(parts):
         figures["worker_rss_mb"] = max(sizes)
     if following := parts.get("following"):
         figures["point_age_p99_s"] = following["point_age_p99_s"]
@@ -126,6 +138,7 @@ def compute_figures(parts: MeasuredParts) -> dict[str, float]:
     if slow := parts.get("slow-link"):
         figures["slow_link_share"] = slow["committed_bytes"] / (slow["link_bytes_per_second"] * slow["seconds"])
     if year := parts.get("year"):
+        figures["plan_year_vs_release"] = ReleaseComparison(**year["comparison"]).ratio("planned_cpu_seconds")
         figures["plan_year_s"] = max(plan["planned_s"] for plan in year["plans"] if not plan["added_latency_s"])
         figures["plan_year_remote_s"] = max(plan["planned_s"] for plan in year["plans"] if plan["added_latency_s"])
         figures["grant_year_s"] = max(plan["granted_s"] for plan in year["plans"] if not plan["added_latency_s"])
@@ -160,6 +173,11 @@ def list_missed(figures: Mapping[str, float]) -> list[str]:
     return [name for name, value in figures.items() if not AT_LEAST.get(name, 0) <= value <= AT_MOST.get(name, value)]
 
 
+def label_contestant(contestant: str) -> str:
+    """A contestant's name for the terminal. The result file has the raw uploader's runs under ``limit``."""
+    return "raw-uploader" if contestant == "limit" else contestant
+
+
 def tabulate_costs(parts: MeasuredParts) -> Table:
     """A table of the medians and the peak memory."""
     table = Table("PART", "BY", "RUNS", "SECONDS", "CPU S", "MB", box=None)
@@ -167,5 +185,6 @@ def tabulate_costs(parts: MeasuredParts) -> Table:
         column.justify = "right"
     for name, contestant, costs in _list_costs(parts):
         times = (f"{_find_median(costs, what):.2f}" for what in ("seconds", "cpu_seconds"))
-        table.add_row(name, contestant, str(len(costs)), *times, f"{max(cost['rss_mb'] for cost in costs):.0f}")
+        label = label_contestant(contestant)
+        table.add_row(name, label, str(len(costs)), *times, f"{max(cost['rss_mb'] for cost in costs):.0f}")
     return table

@@ -1,4 +1,9 @@
-"""A writer with a backlog reaches its bucket through a link of 10 Mbit/s."""
+"""The part ``slow-link``: a writer with a backlog of 375 MB reaches its bucket through a slow relay.
+
+The relay passes 10 Mbit/s in each direction, adds no latency and loses no packets. ``slow_link_share`` compares the
+bytes that are committed within 150 seconds of the writer's start with the bytes that the relay could have passed.
+Uploads that are unfinished or uncommitted at the end don't count.
+"""
 
 from __future__ import annotations
 

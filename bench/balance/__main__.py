@@ -14,7 +14,7 @@ from typing import Final
 
 from rich.console import Console
 
-from bench.balance.planning import measure_planning
+from bench.balance.planning import compare_planning
 from bench.balance.rebalance import measure_rebalance
 from bench.balance.results import list_missed
 from bench.common import keep_part, print_figures
@@ -35,8 +35,7 @@ def _rebalance(say: Callable[[str], None]) -> tuple[Mapping[str, float], object]
 
 def _planning(say: Callable[[str], None]) -> tuple[Mapping[str, float], object]:
     say("planning for 100,000 partitions")
-    measured = measure_planning()
-    return {"plan_100000_s": measured["plan_100000_s"]}, measured["planning"]
+    return compare_planning()
 
 
 PARTS: Final[Mapping[str, Part]] = {"rebalance": _rebalance, "planning": _planning}

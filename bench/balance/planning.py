@@ -1,15 +1,24 @@
-"""The CPU time of a rebalance's complete plan for 30 brokers and 100,000 partitions, as the preview makes it."""
+"""The part ``planning``: the CPU time of a rebalance's complete plan for 30 brokers and 100,000 partitions.
+
+It calls the planner as the preview does, without any servers. It plans a rebalance by bytes and a rebalance by traffic
+for each of the five `SHAPES`, which differ in their racks and in the cause of their imbalance. The figures are for the
+slowest of these ten plans. The current code and `RELEASE` take turns, each run in a new process.
+"""
 
 from __future__ import annotations
 
 import json
 import random
+import subprocess
+import sys
 import time
 from collections import Counter
 from collections.abc import Iterable
 from statistics import fmean
 from typing import Any, Final, NamedTuple
 
+from bench.earlier_release import CURRENT, compare_with_release, make_environment
+from e2e.support.releases import FIFTH
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.replicas.disk_limit import LIMIT_PERCENT, DiskSizes
 from sluice.plan.replicas.move_selection import PlacementBrokers
@@ -17,6 +26,7 @@ from sluice.plan.replicas.reassignment_steps import ObservedReplicas
 from sluice.plan.replicas.rebalance_preview import preview_rebalance
 from sluice.plan.replicas.rebalance_types import RebalanceOptions
 
+RELEASE: Final = FIFTH
 BROKERS: Final = 30
 PARTITIONS: Final = 100_000
 THROTTLE: Final = 50 * 1024**2
@@ -114,6 +124,24 @@ def _peak(loads: Iterable[float]) -> float:
     """The highest load, compared with the mean."""
     values = list(loads)
     return round(max(values) / fmean(values), 3)
+
+
+def compare_planning() -> tuple[dict[str, float], dict[str, Any]]:
+    """The figures of the current code and of `RELEASE` in turns, and the measurements with each code's last plans."""
+    plans = {}
+
+    def measure(code: str) -> dict[str, float]:
+        command = [sys.executable, "-m", "bench.balance.planning"]
+        measured = json.loads(subprocess.check_output(command, env=make_environment(code)))
+        plans[code] = measured["planning"]
+        return {
+            "slowest_s": measured["plan_100000_s"],
+            "all_s": round(sum(p["cpu_s"] for p in plans[code].values()), 2),
+        }
+
+    comparison = compare_with_release(RELEASE, measure)
+    figures = {"plan_100000_vs_release": comparison.ratio("slowest_s"), "plan_100000_s": comparison.median("slowest_s")}
+    return figures, {"plans": plans[CURRENT], "plans_of_release": plans[RELEASE], "comparison": comparison.as_json()}
 
 
 if __name__ == "__main__":

@@ -1,4 +1,19 @@
-"""One rebalance by traffic, requested with the commands that users type, while clients write and read."""
+"""The part ``rebalance``: a rebalance by traffic, with the commands that users type, while clients write and read.
+
+The cluster has 48 partitions of about 6 MB with two replicas each, and every broker starts with 24 replicas. Sixteen
+busy partitions receive 160 kB per second in total, and the other partitions receive 8 kB per second. Broker 0 leads all
+busy partitions, brokers 1 and 2 share their followers, and broker 3 has no replica of them. The benchmark measures
+these conditions before the rebalance, and records nothing if one of them isn't met.
+
+The commands are a preview with ``--dry-run``, the rebalance with the default throttle, and a second preview. Kafka, the
+API server, the operator with its webhooks, and kubectl are real. The brokers run as processes without TLS. The producer
+and the consumer use librdkafka, and run from before the operator's start until after the second preview.
+
+A broker's traffic is the sum of its ``BytesInPerSec`` and ``ReplicationBytesInPerSec`` metrics, averaged over at least
+32 seconds. The copied bytes come from the ``ReassignmentBytesInPerSec`` metric, and disk usage is the size of the log
+segments. The result file also contains each broker's traffic from producers alone, the balance of the disks afterwards,
+the preview's predictions next to what happened, and the plan of a rebalance without ``--by traffic``.
+"""
 
 from __future__ import annotations
 

@@ -8,12 +8,13 @@ from typing import Any, Final
 
 from bench.balance.brokers import BrokerTraffic
 from bench.balance.workload import Place, best_by_leaders, busiest_to_mean
+from bench.earlier_release import SLOWDOWN_GOAL
 
 AT_MOST: Final = {
     "traffic_imbalance": 1.15,
     "client_errors": 0,
     "lost_records": 0,
-    "plan_100000_s": 10,
+    "plan_100000_vs_release": SLOWDOWN_GOAL,
     "second_plan_moves": 0,
 }
 _EVEN_DISKS: Final = 1.1

@@ -2,6 +2,19 @@
 
 Each case runs on three Kafka nodes in pods, and is stored when it ends. The parts ``bad``, ``harmless`` and ``further``
 each take less than an hour on one Kafka cluster. The clients' logs are kept in ``artifacts/canary-<case>/``.
+
+The benchmark requires the embedded Kubernetes cluster. You can also pass the names of single cases. The result file
+keeps all runs of each case, with their timelines of Sluice's conditions and Events, and ``further_changes_stopped``
+counts the first run.
+
+The outages come from the clients' logs, the stops from the pods, and the lost records from reading the topics. An
+outage starts at the last acknowledgement before a gap of more than 10 seconds, in one producer's writes to one
+partition, in one producer's transactions, or in one consumer's offset commits. Most producers send six records a
+second. In the cases with groups or transactions, each broker coordinates one of them.
+
+The canary's soak has its default of 60 seconds, the last soak takes 5 seconds, and the progress deadline is 120
+seconds. The brokers use the ``CALM`` settings of the end-to-end scenarios. ``--clusters 4`` runs the cases on four
+Kafka clusters side by side, which takes about 32 minutes.
 """
 
 from __future__ import annotations
@@ -86,7 +99,9 @@ class Runner:
 
 def main(arguments: Sequence[str] | None = None) -> None:
     """Run the benchmark. The exit code is 1 if a case failed or wasn't measured."""
-    parser = argparse.ArgumentParser(prog="python -m bench.canary", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.canary", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "names", nargs="*", help=f"parts or cases to run, in this order (default: all): {', '.join([*PARTS, *CASES])}"
     )

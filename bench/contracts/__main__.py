@@ -1,7 +1,22 @@
 """``python -m bench.contracts``: a million Avro records in three versions are migrated, translated and selected.
 
-Sluice's worker and its peers copy in turns, and each copy is compared with the right result. The exit code is 1 if a
-figure misses its goal.
+The topic has three partitions and uses lz4, and every batch contains records of all three schema versions. Between the
+versions, an enum symbol is inserted, a number is widened, two fields are swapped, and two fields are added. Nearly all
+amounts are different, and the selection matches half of them.
+
+Sluice's worker and its peers copy in turns, each as one process. Sluice runs as ``sluice replay-worker`` without
+Kubernetes, with the instructions that the operator would generate from a ReplayJob. The loops use idempotent producers,
+but they don't use transactions or store their positions. They write batches of 1 MB with a linger time of 50 ms.
+
+The Java loop uses Avro's fast reader, reuses its records and buffers, and knows the schemas without a registry. The
+Python loop fetches each schema once from the tests' stand-in registry. When the Python loop selects records, it doesn't
+resolve schema versions, and writes the original bytes.
+
+librdkafka reads every measured copy, including those of the loops. It compares each record's key, value, timestamp and
+position with the expected result, which fastavro produces from the generated data.
+
+For a quick trial, pass ``--scale 0.1 --rounds 1 --output /tmp/contracts.json``. The exit code is 1 if a figure misses
+its goal.
 """
 
 from __future__ import annotations
@@ -64,7 +79,9 @@ def run_copy(
 
 
 def _parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m bench.contracts", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.contracts", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--scale", type=float, default=1.0, help="share of the records, for a trial")
     parser.add_argument("--rounds", type=int, default=3, help="number of copies by Sluice and by the Java loop")
     parser.add_argument("--output", type=Path, default=RESULTS, help="path of the result file")

@@ -9,6 +9,8 @@ Sluice's configuration. The results are stored after each kill, so that ``--resu
 
 On the local Kubernetes cluster, other parts measure planned restarts, upgrades, killed containers, and Kubernetes nodes
 that lose power. The last part measures a killed broker's log recovery. ``--only`` selects one part.
+
+Simulating a power loss requires the embedded Kubernetes cluster with three nodes (``make cluster-up NODES=3``).
 """
 
 from __future__ import annotations
@@ -228,7 +230,9 @@ def measure_lost_machines(results: Results, losses: int, console: Console) -> No
 
 def main(arguments: Sequence[str] | None = None) -> None:
     """Run the benchmark."""
-    parser = argparse.ArgumentParser(prog="python -m bench.failover", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.failover", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "--kills", type=int, default=100, help="kills of each kind with fencing; Kafka alone gets a fifth of that"
     )

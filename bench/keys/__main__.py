@@ -1,6 +1,13 @@
 """``python -m bench.keys``: rotate and revoke the credentials of three brokers on the local Kubernetes cluster.
 
 When a part ends, it replaces its earlier figures in ``--output``. The part ``rotations`` also kills the operator.
+
+There are three kinds of client, and each kind runs once with a certificate and once with a password. The first kind
+reloads its credential files, and the second kind is restarted by ``restartOnRotation``. Both also consume records, and
+open a new connection every three seconds. The third kind is idle, and keeps its old credentials until ``maxOverlap``
+ends them after one minute. The ``caOverlap`` setting is 75 seconds.
+
+To try one part, pass ``--only rotations --rotations 1 --output /tmp/keys.json``.
 """
 
 from __future__ import annotations
@@ -35,7 +42,9 @@ def main() -> None:
         "attempts": lambda scene: attempts(scene, options.revocations),
         "minutes": lambda scene: minutes(scene, options.minutes, options.lifetime),
     }
-    parser = argparse.ArgumentParser(prog="python -m bench.keys", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.keys", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--rotations", type=int, default=10, help="number of rotations of all credentials")
     parser.add_argument("--minutes", type=float, default=30, help="duration of the part with short-lived certificates")
     parser.add_argument("--lifetime", default="8m", help="lifetime of the short-lived certificates")

@@ -1,4 +1,4 @@
-"""Finds out what becomes of each field of an input, by changing the field and converting again.
+"""Finds out what becomes of each field of an input, by removing or changing the field and converting again.
 
 Only manifests and the report's text are compared, so the conversion's own record of read fields plays no part.
 """

@@ -1,6 +1,9 @@
 """Runs a converted cluster with one node on the local Kubernetes, and tries its listeners from a pod.
 
-The client uses Strimzi's bootstrap name, and credentials from Secrets that are laid out as Strimzi's are.
+The cluster runs without its pod template and outside listeners, and the benchmark adds a KafkaTopic and KafkaUsers to
+the input. A pod with kafka-python connects to Strimzi's bootstrap name, with a password or certificate from Secrets
+that are laid out as Strimzi's are. If the input has an authorizer, as one of the recorded inputs does, its anonymous
+User gets the ACLs that the report asks for.
 """
 
 from __future__ import annotations

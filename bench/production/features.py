@@ -11,7 +11,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Final, cast
 
-from bench.archive.year import GeneratedYear, WatchedStore
+from bench.archive.year import GeneratedYear
+from bench.archive.year_plan import WatchedStore
 from bench.production.results import PartResult
 from bench.production.soak_scene import make_schema
 from e2e.support.environment import run

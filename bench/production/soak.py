@@ -1,4 +1,40 @@
-"""The soak: the operator, as the chart installs it, works for an hour while its Secrets change and its servers fail."""
+"""The soak: the operator, as the chart installs it, works for an hour while its Secrets change and its servers fail.
+
+The operator runs on the embedded Kubernetes cluster, with the chart's default values. One of its two single-node Kafka
+clusters uses a company's CAs, and spends the whole hour in an upgrade that queries Prometheus.
+
+An action is counted only after it has taken effect, and is repeated if it fails. The benchmark fails if an action is
+counted too few times. These are the actions, each with its minimum count and its sign of success:
+
+- Replace the credentials for the bucket (two Secrets), Vault, the registry, the OAuth server, Prometheus and MSK (50
+  each). Six of these Secrets also get a new CA bundle. The server receives the new credentials from the operator's pod.
+- Replace the root key (50). The Archive's status shows the new key's fingerprint.
+- Replace a password that a User provides, and the credentials for an external cluster (50 each). The operator has
+  authenticated with the new credentials.
+- Replace a listener's certificate (50). The broker presents the new certificate.
+- Replace a company's CA for listeners, and its CA for Users (50 each). Clients are given the new listener CA, and the
+  new CA for Users signs certificates.
+- Run replays and dry runs that are plain, have an expression or a migration, or read from an archive (50 each). All
+  records are copied, or the status contains an estimate.
+- Add a version of an Avro, Protobuf or JSON schema (50). The version is registered.
+- Create and delete another cluster with a Topic, a User and a ConsumerGroup (5). All objects became ready, and have
+  been deleted.
+- Create a hold and a deletion window (5). Both are enforced.
+- Run an Erasure (5) or a Rewind (10). It is complete.
+- Provide a wrong root key for ten minutes (1). The Archive reported the problem at the start and at the end of that
+  time, and is ready again.
+- Freeze the broker for 40 seconds, or make the bucket or the registry reset all connections (10 each). The operator has
+  noticed the fault, and has recovered.
+
+The operator rereads some Secrets only once a minute, so the benchmark also changes the objects that refer to those
+Secrets.
+
+No action starts in the three minutes before minute 20 or before the end, so that idle connections can close. The
+Archives are paused for the last 45 seconds of these periods, so that the idle threads of the bucket client can exit.
+The numbers of files and threads are the lowest values in the last minute of each period.
+
+For a quick trial that writes no results, pass ``--only soak --soak-minutes 6 --soak-scale 0.1``.
+"""
 
 from __future__ import annotations
 

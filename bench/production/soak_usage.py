@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 _PROC: Final = Path("/proc")
+_WARM_UP_DIVISOR: Final = 3
+"""The first third of a run, 20 minutes of an hour, is for caches to fill."""
 _WINDOW: Final = 1 / 60
 """The share of the run (a minute of an hour) whose lowest counts are used, because requests add files and threads."""
 
@@ -75,22 +77,32 @@ def _read_megabytes(status: str, field: str) -> float:
 
 
 def compute_figures(samples: Sequence[Usage], seconds: float) -> dict[str, float]:
-    """The figures of a run of this length. Its first third, 20 minutes of an hour, is for caches to fill."""
-    warm, window = seconds / 3, max(seconds * _WINDOW, 10)
-    later = [one for one in samples if one.seconds >= warm]
-    at_warm = [one for one in samples if warm - window <= one.seconds <= warm]
-    at_end = [one for one in samples if one.seconds >= seconds - window]
-    figures = {
+    """The figures of a run of this length."""
+    peaks = {
         "soak_peak_mb": max(one.peak_mb for one in samples),
         "soak_peak_with_children_mb": round(max(one.rss_mb + one.children_mb for one in samples), 1),
     }
-    if at_warm and at_end:
-        hours, megabytes = [one.seconds / 3600 for one in later], [one.rss_mb for one in later]
-        figures["soak_growth_mb_per_hour"] = round(statistics.linear_regression(hours, megabytes).slope, 1)
-        for name in ("open_files", "threads"):
-            before, after = (min(getattr(one, name) for one in some) for some in (at_warm, at_end))
-            figures[f"soak_{name}_change"] = abs(after - before)
-    return figures
+    if not (counts := compute_count_growth(samples, seconds)):
+        return peaks
+    later = [one for one in samples if one.seconds >= seconds / _WARM_UP_DIVISOR]
+    hours, megabytes = [one.seconds / 3600 for one in later], [one.rss_mb for one in later]
+    return peaks | {"soak_growth_mb_per_hour": round(statistics.linear_regression(hours, megabytes).slope, 1)} | counts
+
+
+def compute_count_growth(samples: Sequence[Usage], seconds: float) -> dict[str, float]:
+    """The growth of the open files and threads from the end of the warm-up to the end of a run of this length.
+
+    Only growth is a sign of a leak, so a falling number gives a negative figure. A run that ended early has no figures.
+    """
+    warm, window = seconds / _WARM_UP_DIVISOR, max(seconds * _WINDOW, 10)
+    at_warm = [one for one in samples if warm - window <= one.seconds <= warm]
+    at_end = [one for one in samples if one.seconds >= seconds - window]
+    if not at_warm or not at_end:
+        return {}
+    return {
+        "soak_open_files_growth": min(one.open_files for one in at_end) - min(one.open_files for one in at_warm),
+        "soak_threads_growth": min(one.threads for one in at_end) - min(one.threads for one in at_warm),
+    }
 
 
 def summarize(samples: Sequence[Usage], every: float) -> list[dict[str, float]]:

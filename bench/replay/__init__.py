@@ -1,1 +1,1 @@
-"""The speed of a replay, compared with the broker's limit and with other tools that copy a topic."""
+"""The speed of a replay, compared with a raw producer and with other tools that copy a topic."""

@@ -1,8 +1,17 @@
 """``python -m bench.replay``: Sluice and other tools take turns copying topics on one broker.
 
-Sluice's worker copies exactly once. It is compared with producing the same batches from memory (the limit), with a
-librdkafka loop that consumes and produces, with kcat piped into kcat, and with MirrorMaker 2. The worker and the loop
-are also compared while they filter by key and add headers. The results are the medians of the turns.
+Sluice's worker copies exactly once. It is compared with a raw producer, with a librdkafka loop that consumes and
+produces, with kcat piped into kcat, and with MirrorMaker 2 in a Kafka Connect worker of its own. The worker and the
+loop are also compared while they filter by key and add headers.
+
+The raw producer sends the same batches from memory over one connection, with five requests in flight, with acks=all and
+without transactions. It is a reference and not an upper bound, although its name in the results is ``limit``.
+
+The topics have three partitions, and half of each value is random data. After the broker has warmed up, the tools copy
+the records to new topics, and the results are the medians of their turns. The other tools write batches of 1 MB with a
+linger time of 50 ms, and handle 10,000 records at a time.
+
+The input "200 B lz4" takes about ten minutes. For a quick trial, pass ``--scale 0.03 --output /tmp/replay.json``.
 """
 
 from __future__ import annotations
@@ -26,7 +35,7 @@ from bench.replay import long_range, peers, replays
 from bench.replay.inputs import INPUTS, LARGE, MAX_BATCH, ROUNDS, Input, delete_topics, filled, make_topics
 from bench.replay.listener import Listener, encrypted
 from bench.replay.measured import Run
-from bench.replay.results import Results
+from bench.replay.results import Results, label_contestant
 from tests.support.kafka import KafkaServer, start_cluster
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "replay.json"
@@ -95,13 +104,16 @@ def measure(broker: KafkaServer, tls: Listener, kind: Input, console: Console) -
                 settle(broker.data)
                 run = copy(contestant, plain, tls, kind, number)
                 runs[contestant].append(run)
-                console.print(f"  {contestant}: {run.seconds:.2f} s, CPU {run.cpu_seconds:.2f} s, {run.rss_mb:.0f} MB")
+                name = label_contestant(contestant)
+                console.print(f"  {name}: {run.seconds:.2f} s, CPU {run.cpu_seconds:.2f} s, {run.rss_mb:.0f} MB")
     return runs
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
     """Run the benchmark."""
-    parser = argparse.ArgumentParser(prog="python -m bench.replay", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.replay", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "--input", action="append", choices=[*INPUTS], help="measure only this input, and keep the others' results"
     )

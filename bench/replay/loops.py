@@ -43,12 +43,12 @@ _AT_ONCE: Final = 8 * 1024 * 1024
 
 
 def limit(to: ConnectionSettings, source: str, target: str, codec: str) -> Run:
-    """The broker's limit: produce the same batches from memory, without idempotence or transactions."""
+    """The raw producer: produce the same batches from memory, without idempotence or transactions."""
     return asyncio.run(_limit(to, source, target, 1))
 
 
 def limit_in_parallel(to: ConnectionSettings, source: str, target: str, codec: str) -> Run:
-    """The limit with one connection for each partition, which no Kafka client uses."""
+    """The raw producer with one connection for each partition, which no Kafka client uses."""
     return asyncio.run(_limit(to, source, target, PARTITIONS))
 
 

@@ -31,6 +31,11 @@ def median(runs: Sequence[Run], what: str = "seconds") -> float:
     return float(statistics.median(getattr(run, what) for run in runs))
 
 
+def label_contestant(contestant: str) -> str:
+    """A contestant's name for the terminal. The result file has the raw producer's runs under ``limit``."""
+    return contestant.replace("limit", "raw-producer")
+
+
 class Results:
     """The results of one run, or of several runs with the same versions on the same computer.
 
@@ -118,8 +123,8 @@ class Results:
         return {name: round(value, 3) for name, value in found.items()}
 
     def table(self) -> Table:
-        """A table of the medians and the peak memory."""
-        shown = Table("INPUT", "RECORDS", "BY", "RUNS", "SECONDS", "RECORDS/S", "CPU S", "MB", "OF LIMIT", box=None)
+        """A table of the medians, the peak memory, and the speed relative to the raw producer."""
+        shown = Table("INPUT", "RECORDS", "BY", "RUNS", "SECONDS", "RECORDS/S", "CPU S", "MB", "VS RAW", box=None)
         for column in shown.columns[3:]:
             column.justify = "right"
         for name, runs in self._runs.items():
@@ -129,7 +134,7 @@ class Results:
                 shown.add_row(
                     name,
                     f"{records:,}",
-                    contestant,
+                    label_contestant(contestant),
                     str(len(of)),
                     f"{median(of):.2f}",
                     f"{records / median(of):,.0f}",

@@ -3,6 +3,19 @@
 A *door* is one method of deleting records. Each method is first tried without a hold, where it must succeed. Then all
 methods are tried at the same time, each on its own held topic, and librdkafka counts the remaining records. The exit
 code is 1 if a record is lost.
+
+The operator runs with three brokers. The records are counted after Kafka has deleted and compacted the records of other
+topics. These are the methods:
+
+- Kafka: both APIs for changing settings, removing the retention setting, enabling compaction, changing the cluster's
+  default, DeleteRecords, DeleteTopics (by name, by id, and with a cluster-level ACL), removing the hold's ACLs, and
+  setting a password for a super user.
+- Topics and retention classes: a shorter retention, compaction, a shorter class, deleting the Topic (also through a
+  second MessagingCluster), ``untilConsumedBy``, the end of a deletion window, and an Erasure.
+- Admission: deleting the cluster, its namespace or the hold, ending the hold earlier, releasing the hold without the
+  ``release`` verb, and forging a release.
+
+A run takes about three minutes. To try only some methods, pass ``--only DeleteTopics --output /tmp/some.json``.
 """
 
 from __future__ import annotations
@@ -140,7 +153,9 @@ async def _run(folder: Path, arguments: argparse.Namespace, console: Console) ->
 
 def main() -> int:
     """Run the benchmark, and print its results."""
-    parser = argparse.ArgumentParser(prog="python -m bench.retention", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.retention", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "--attempts", type=int, default=50, help="number of attempts with each method of deleting records"
     )

@@ -1,15 +1,19 @@
 """``python -m bench.search``: whole commands, from the start of Python to their end, on one broker over TLS.
 
-A key and a text are searched in records of 200 bytes, with and without compression: by ``topic search`` with a file of
-credentials, by the same through a real API server, and by kcat piped into grep. ``topic timeline`` draws a small and a
-large topic of 50 partitions.
+Each command runs with ``--config`` and a file of credentials, and with ``--user`` through a real API server.
+
+The part ``search`` looks for a key and for a string in records of 200 B, with lz4 and without compression. Nearly every
+batch contains the key, and only a few batches contain the string. ``topic search`` takes turns with kcat, which pipes
+keys and values into ``grep -F``. The tuned kcat uses larger queues and fetches.
+
+The part ``timeline`` draws a small and a large topic of 50 partitions, in turns with the plugin of release 0.3.0. Their
+CPU times are compared, because most of a timeline's time is the command's own CPU time.
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
-import compileall
 import json
 import os
 import shlex
@@ -19,8 +23,8 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -29,9 +33,10 @@ from confluent_kafka import Producer
 from rich.console import Console
 
 from bench.common import JVM, keep_part, print_figures
+from bench.earlier_release import CURRENT, make_environment, take_turns
 from bench.replay.inputs import MAX_BATCH, PARTITIONS, Input, fill
 from bench.replay.measured import Run, Watch
-from bench.search.results import WAYS, SearchResults
+from bench.search.results import TIMELINE_RELEASE, WAYS, SearchResults, TimelineResults, describe_runs, list_misses
 from tests.integration.support.shared_api_server import start_shared_api_server
 from tests.integration.support.users import own_cluster
 from tests.support.kafka import KafkaCluster, start_cluster
@@ -39,6 +44,8 @@ from tests.support.kafka import KafkaCluster, start_cluster
 ROOT: Final = Path(__file__).parents[2]
 RESULTS: Final = ROOT / "bench" / "results" / "search.json"
 _SEARCHED: Final = (Input("plain", 200, "none"), Input("lz4", 200, "lz4"))
+_DRAWN: Final = {"wide-small": 100, "wide-large": 1}
+"""The topics of the timelines, each with the number by which ``--records`` is divided."""
 _WIDE: Final = 50
 _KEY: Final = "key-1234"
 """One of 4,096 keys that take turns, so nearly every batch has it."""
@@ -64,8 +71,9 @@ class SearchScene:
     kafka: KafkaCluster
     flags: Mapping[str, Sequence[str]]
 
-    def run(self, command: Sequence[str]) -> tuple[Run, list[str]]:
-        """Run a command to its end: what it took, and the lines of its output."""
+    def run(self, command: Sequence[str], code: str = CURRENT) -> tuple[Run, list[str]]:
+        """Run a command to its end, with this code's package: what it took, and the lines of its output."""
+        environment = make_environment(code)
         out, errors, ended, peak = self.folder / "out", self.folder / "errors", threading.Event(), [0.0]
 
         def follow_memory() -> None:  # the peak that wait4 reports includes this process's peak
@@ -76,7 +84,7 @@ class SearchScene:
 
         with out.open("w") as stdout, errors.open("w") as stderr:
             begun = time.monotonic()
-            process = subprocess.Popen(command, stdout=stdout, stderr=stderr)
+            process = subprocess.Popen(command, stdout=stdout, stderr=stderr, env=environment)
             (follower := threading.Thread(target=follow_memory)).start()
             _, status, usage = os.wait4(process.pid, 0)
             seconds, process.returncode = time.monotonic() - begun, os.waitstatus_to_exitcode(status)
@@ -135,11 +143,12 @@ def fill_wide(bootstrap: str, topic: str, records: int) -> None:
         raise RuntimeError(f"{topic} could not be filled")
 
 
-async def measure(folder: Path, kafka: KafkaCluster, kubeconfig: Path, records: int, rounds: int) -> SearchResults:
-    """Create the topics and a User as the operator does, and measure."""
-    results, wide = SearchResults(), {"wide-small": records // 100, "wide-large": records}
+@asynccontextmanager
+async def prepare_scene(
+    folder: Path, kafka: KafkaCluster, kubeconfig: Path, partitions: Mapping[str, int]
+) -> AsyncIterator[SearchScene]:
+    """Create topics with so many partitions, and a User who may read them, as the operator does."""
     async with own_cluster(kubeconfig, kafka) as world:
-        partitions = {kind.topic: PARTITIONS for kind in _SEARCHED} | dict.fromkeys(wide, _WIDE)
         config = {"retention.ms": "-1", "max.message.bytes": str(MAX_BATCH)}
         for name, count in partitions.items():
             await world.settle(await world.apply("Topic", name, {"partitions": count, "replicas": 1, "config": config}))
@@ -149,42 +158,74 @@ async def measure(folder: Path, kafka: KafkaCluster, kubeconfig: Path, records: 
             (folder / name).write_text(content)
         through_kubernetes = ["--user", "reader", "-n", world.namespace, "--kubeconfig", str(kubeconfig)]
         flags = {"config": ["--config", str(folder / "librdkafka.json")], "user": through_kubernetes}
-        scene = SearchScene(folder, kafka, flags)
-        for kind in _SEARCHED:
-            fill(kafka.bootstrap, kind, records, kind.topic)
-            measure_searches(scene, kind.topic, rounds, results)
-        for topic, count in wide.items():
-            fill_wide(kafka.bootstrap, topic, count)
-            for way in WAYS * rounds:
-                results.runs["timeline", topic, way].append(scene.run(scene.sluice(way, "timeline", topic))[0])
+        yield SearchScene(folder, kafka, flags)
+
+
+def measure_search_part(scene: SearchScene, records: int, rounds: int) -> SearchResults:
+    """Fill each topic, and search it."""
+    if shutil.which("kcat") is None:
+        subprocess.run([ROOT / "hack" / "setup.sh", "peers"], check=True)
+    results = SearchResults()
+    for kind in _SEARCHED:
+        fill(scene.kafka.bootstrap, kind, records, kind.topic)
+        measure_searches(scene, kind.topic, rounds, results)
     return results
 
 
+def measure_timeline_part(scene: SearchScene, records: int, rounds: int) -> TimelineResults:
+    """Fill each topic, and draw it with both codes in turns. The first turn of each only warms the broker up."""
+    results, codes = TimelineResults(), (TIMELINE_RELEASE, CURRENT)
+    for topic, divisor in _DRAWN.items():
+        fill_wide(scene.kafka.bootstrap, topic, records // divisor)
+        for way in WAYS:
+            command = scene.sluice(way, "timeline", topic)
+            for code in codes:
+                scene.run(command, code)
+            for code in take_turns(codes, rounds):
+                results.runs[topic, way, code].append(scene.run(command, code)[0])
+    return results
+
+
+PARTS: Final[Mapping[str, Callable[[SearchScene, int, int], SearchResults | TimelineResults]]] = {
+    "search": measure_search_part,
+    "timeline": measure_timeline_part,
+}
+
+
+async def measure(folder: Path, kafka: KafkaCluster, kubeconfig: Path, options: argparse.Namespace) -> None:
+    """Measure the chosen parts, and store and print the results of each."""
+    console = Console()
+    partitions = {kind.topic: PARTITIONS for kind in _SEARCHED} | dict.fromkeys(_DRAWN, _WIDE)
+    async with prepare_scene(folder, kafka, kubeconfig, partitions) as scene:
+        for part in dict.fromkeys(options.only or PARTS):
+            results = PARTS[part](scene, options.records, options.rounds)
+            figures = results.figures()
+            keep_part(options.output, part, figures, {"records": options.records, "runs": describe_runs(results.runs)})
+            console.print(results.table())
+            print_figures(console, figures, list_misses(figures), options.output)
+
+
 def main() -> None:
-    """Run the benchmark, and print its results."""
-    parser = argparse.ArgumentParser(prog="python -m bench.search", description=__doc__)
+    """Run the chosen parts. The result file keeps the figures of the other part."""
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.search", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--only", action="append", choices=PARTS, help="measure only this part")
     parser.add_argument(
         "--records", type=int, default=3_000_000, help="number of records in each topic, at least 5,000"
     )
     parser.add_argument("--rounds", type=int, default=11, help="number of runs of each contestant")
     parser.add_argument("--output", type=Path, default=RESULTS, help="path of the result file")
-    arguments = parser.parse_args()
-    if shutil.which("kcat") is None:
-        subprocess.run([ROOT / "hack" / "setup.sh", "peers"], check=True)
+    options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # an installed package is compiled, and so are its libraries
-    compileall.compile_dir(ROOT / "operator", quiet=1)
     with tempfile.TemporaryDirectory(prefix="sluice-bench-") as name:
         folder = Path(name)
         (folder / "api").mkdir()
         with (
             start_shared_api_server(folder / "api") as kubeconfig,
-            start_cluster(folder / "kafka", config=_BROKER, jvm=JVM, tls=True) as kafka,
+            start_cluster(folder / "kafka", config=_BROKER, jvm=JVM, tls=True, strict_ca=True) as kafka,
         ):
-            results = asyncio.run(measure(folder, kafka, kubeconfig, arguments.records, arguments.rounds))
-    keep_part(arguments.output, "search", results.figures(), {"records": arguments.records, "runs": results.as_json()})
-    console = Console()
-    console.print(results.table())
-    print_figures(console, results.figures(), results.list_misses(), arguments.output)
+            asyncio.run(measure(folder, kafka, kubeconfig, options))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,25 @@
 """``python -m bench.standby``: a standby's speed, delay, switchovers and failovers, compared with MirrorMaker 2.
 
-The exit code is 1 if a figure misses its goal.
+Each region has one broker. Sluice's two operators, its archive writer and its worker run as processes, with a real API
+server and with SeaweedFS as the bucket.
+
+The part ``catch-up`` writes its backlog behind an open transaction while all processes are running. The time starts
+when that transaction is aborted, and ends when the last record is committed in the target. The backlog and the delay
+are measured without TLS, and the delay includes the first seconds of traffic on new brokers. The part ``idle`` counts
+the requests of a standby's operator and of one worker for five minutes, and the requests of their start count once for
+each hour.
+
+MirrorMaker runs in two setups, whose figures start with ``mirrormaker_`` and ``mirrormaker_tuned_``. Both keep the
+topic's name, read only committed records, and set the group's offsets in the target. The tuned setup also uses three
+tasks, large compressed batches, and intervals of 1 second instead of 60 seconds. Its ``offset.lag.max`` is 0 for
+switchovers, which gives the most precise offsets, and 10,000 in the other parts, which is faster.
+
+MirrorMaker's gap in a switchover ends when the last record is copied, although the clients only start again after three
+more intervals, so that the group's offsets are as current as possible. Each setup runs three switchovers and three
+failovers, unless you set ``--peer-rounds``.
+
+For a small trial of everything, pass ``--scale 0.01 --rounds 1 --output build/standby.json``. The exit code is 1 if a
+figure misses its goal.
 """
 
 from __future__ import annotations
@@ -77,7 +96,9 @@ async def _measure(servers: SharedServers, options: argparse.Namespace, console:
 
 
 def _parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m bench.standby", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.standby", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "--only", action="append", choices=PARTS, help="measure this part, and keep the others' results"
     )

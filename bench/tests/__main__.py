@@ -2,6 +2,9 @@
 
 ``cold`` runs in a new clone of the last commit. The suites run one by one in this checkout, with its caches, and the
 result file keeps the times of those that aren't chosen. A run in which a test fails isn't recorded.
+
+For each suite, the result file keeps the latest time with its phases and the CPU's name. It contains the sum as soon as
+every suite has been measured.
 """
 
 from __future__ import annotations
@@ -79,7 +82,9 @@ def measure(part: str, file: Path) -> None:
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the chosen parts. The result file keeps the figures of the other parts."""
-    parser = argparse.ArgumentParser(prog="python -m bench.tests", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.tests", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     suites = [suite.name for suite in EVERY_SUITE]
     parser.add_argument(
         "--only", action="append", choices=("cold", *suites), help="measure only this part (can be repeated)"

@@ -9,6 +9,7 @@ from bench.archive.fault_checks import check_restore
 from bench.archive.results import compute_figures, list_missed
 from bench.archive.scene import BenchRestore
 from bench.archive.worst_moment import find_worst_moment
+from bench.earlier_release import CURRENT
 from e2e.support.kafka import Read
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.progress import CommittedPosition
@@ -93,7 +94,28 @@ def test_a_restore_of_400_days_is_extrapolated_to_the_worst_moment():
     }
     figures = compute_figures({"aged": quiet})
     assert (figures["restore_400d_hours"], figures["restore_400d_for_ever_hours"]) == (4, 4 + 1)
-    assert list_missed(figures) == ["restore_400d_hours"]
+    assert list_missed(figures) == []
+
+
+def test_long_restores_and_plans_are_judged_by_their_time_relative_to_a_release():
+    def compare(figure, ours, theirs):
+        runs = {"old": [{figure: theirs, "rss_mb": 900}], CURRENT: [{figure: ours, "rss_mb": 200}]}
+        return {"release": "old", "runs": runs}
+
+    quiet = {
+        "restores": [{"commits": 100, "seconds": 40}, {"commits": 1000, "seconds": 400}],
+        "comparisons": {"history": compare("cpu_seconds", 40, 40), "compacted": compare("cpu_seconds", 6, 5)},
+        "costs": {"replay": [{"seconds": 2}]},
+    }
+    plans = [{"added_latency_s": latency, "planned_s": 1.3, "granted_s": 2} for latency in (0, 0.02)]
+    figures = compute_figures(
+        {"aged": quiet, "year": {"plans": plans, "comparison": compare("planned_cpu_seconds", 1.3, 1)}}
+    )
+    assert (figures["aged_restore_vs_release"], figures["worker_rss_mb"]) == (1, 200)
+    assert {name: figures[name] for name in list_missed(figures)} == {
+        "plan_year_vs_release": 1.3,
+        "restore_400d_vs_release": 1.2,
+    }
 
 
 def test_the_worst_moment_of_a_topic_that_is_kept_for_ever_has_two_rounds_of_history():

@@ -26,7 +26,19 @@ def test_growth_counts_only_after_twenty_minutes_and_a_short_peak_counts_too():
 def test_files_that_stay_open_count_and_those_of_a_burst_do_not():
     bursts = compute_figures(sample_hour(lambda _: 200, lambda at: 80 if at > 3580 else 50), HOUR)
     leak = compute_figures(sample_hour(lambda _: 200, lambda at: 50 + at // 600), HOUR)
-    assert (bursts["soak_open_files_change"], leak["soak_open_files_change"]) == (0, 4)
+    assert (bursts["soak_open_files_growth"], leak["soak_open_files_growth"]) == (0, 4)
+
+
+def test_only_a_growing_number_of_files_or_threads_misses_a_goal():
+    def list_misses(change):
+        samples = [Usage(1200, 200, 200, 0, 50, 20), Usage(HOUR, 200, 200, 0, 50 + change, 20 + change)]
+        return PartResult(compute_figures(samples, HOUR), None).list_misses()
+
+    assert list_misses(-12) == list_misses(3) == []
+    assert list_misses(4) == [
+        "soak_open_files_growth is 4, and should be at most 3",
+        "soak_threads_growth is 4, and should be at most 3",
+    ]
 
 
 def test_an_operator_that_ended_early_has_no_figure_for_growth():

@@ -44,13 +44,13 @@ def read_section(name: str) -> str:
 )
 def test_each_benchmark_has_its_measured_figures(name: str) -> None:
     measured = json.loads((ROOT / "bench" / "results" / f"{name}.json").read_text(encoding="utf-8"))["figures"]
-    shown = dict(re.findall(r"^\| `(\w+)` \| [^|]+ \| ([\d.]+) \|", read_section(name), re.MULTILINE))
+    shown = dict(re.findall(r"^\| `(\w+)` \| [^|]+ \| (-?[\d.]+) \|", read_section(name), re.MULTILINE))
     assert shown
     assert {figure: float(value) for figure, value in shown.items()} == {figure: measured[figure] for figure in shown}
 
 
 def test_a_goal_is_marked_as_missed_exactly_if_its_figure_misses_it() -> None:
-    rows = re.findall(r"^\| `(\w+)` \| [^|]+ \| ([\d.]+) \| ([≥≤]) ([\d.,]+)( \(missed\))? \|", TEXT, re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)` \| [^|]+ \| (-?[\d.]+) \| ([≥≤]) ([\d.,]+)( \(missed\))? \|", TEXT, re.MULTILINE)
     assert rows
     for name, measured, comparison, goal, mark in rows:
         difference = float(measured) - float(goal.replace(",", ""))
