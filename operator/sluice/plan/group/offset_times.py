@@ -187,24 +187,21 @@ class Timeline:
         if offset >= end:
             return Lag(0, 0.0, in_range)
         blocked = self.stable <= offset and self._waits_for_transaction(position or 0, now_ms)
-        without_age = Lag(end - offset, None, in_range, blocked=blocked)
         # The earliest and the latest possible time, and a fraction that estimates where between them the record is.
         if known_run is None:
             timestamps = self._bounds(offset, next_run_index, now_ms)
         else:
             timestamps = (known_run.earliest_ms, known_run.latest_ms, 0.0)
         if timestamps is None:
-            return without_age
+            return Lag(end - offset, None, in_range, blocked=blocked)
         arrival = self._arrival(offset, *timestamps)
         if arrival is None:
             _, latest_ms, _ = timestamps
-            has_timestamp = latest_ms >= 0
-            return without_age if has_timestamp else without_age._replace(missing=UnknownLag.TIMESTAMP)
+            missing = None if latest_ms >= 0 else UnknownLag.TIMESTAMP
+            return Lag(end - offset, None, in_range, missing=missing, blocked=blocked)
         is_exact = known_run is not None and arrival == timestamps
         age = _estimate_age(arrival, now_ms, is_exact=is_exact)
-        if age is None:
-            return without_age
-        seconds, doubt = age
+        seconds, doubt = (None, 0.0) if age is None else age
         return Lag(end - offset, seconds, in_range, doubt, blocked=blocked)
 
     def _waits_for_transaction(self, position: int, now_ms: int) -> bool:

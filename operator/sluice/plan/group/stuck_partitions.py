@@ -77,9 +77,9 @@ def update_stalls(
             stall is not None and stall.blocked and lag.records and not lag.blocked
         )  # the consumer's time begins now
         if stall is not None and stall.offset == offset and not freed:
-            stalls[place] = (
-                stall._replace(attended=stall.attended + attended, blocked=lag.blocked) if lag.records else stall
-            )
+            waited = stall.attended + attended
+            continued = StalledOffset(offset, stall.since, stall.end, waited, lag.blocked, stall.busy_for)
+            stalls[place] = continued if lag.records else stall
         elif lag.records:
             stalls[place] = StalledOffset(offset, now, ends[place].end, blocked=lag.blocked)
     return stalls
@@ -98,16 +98,27 @@ def note_busy_members(
     gets the same time for the waiting partition as any other consumer. ``committed_before`` is None in the first scan.
     """
     attended = min(max(attended, 0.0), LONGEST_STEP_SECONDS)
-    noted = {place: wait._replace(busy_for=max(0.0, wait.busy_for - attended)) for place, wait in waits.items()}
-    if committed_before is None or not waits:
-        return noted
-    for member in members:
-        advanced = {place for place in member.partitions if committed.get(place, -1) > committed_before.get(place, -1)}
-        for place in member.partitions:
-            has_advanced_elsewhere = len(advanced) > (place in advanced)
-            if place in noted and has_advanced_elsewhere:
-                noted[place] = noted[place]._replace(busy_for=STUCK_SECONDS)
+    busy = _find_busy_partitions(members, committed_before, committed) if waits and committed_before is not None else ()
+    noted: Waits = {}
+    # This runs for every partition of every group in each scan, and the constructor is much faster than _replace.
+    for place, (offset, since, end, waited, blocked, busy_for) in waits.items():
+        still_busy_for = STUCK_SECONDS if place in busy else max(0.0, busy_for - attended)
+        noted[place] = StalledOffset(offset, since, end, waited, blocked, still_busy_for)
     return noted
+
+
+def _find_busy_partitions(
+    members: Sequence[AssignedMember], before: Mapping[TopicPartition, int], now: Mapping[TopicPartition, int]
+) -> set[TopicPartition]:
+    """The partitions whose member has advanced its committed offset in another partition."""
+    busy: set[TopicPartition] = set()
+    for member in members:
+        advanced = {place for place in member.partitions if now.get(place, -1) > before.get(place, -1)}
+        if len(advanced) > 1:
+            busy.update(member.partitions)
+        elif advanced:
+            busy.update(place for place in member.partitions if place not in advanced)
+    return busy
 
 
 def find_stuck_partitions(waits: Waits, ends: Mapping[TopicPartition, PartitionEnds]) -> list[StuckPartition]:
