@@ -1,1 +1,1 @@
-"""``make demo``: from nothing to a first replay of real data, on one machine."""
+"""The code behind ``make demo`` and the demos of a disaster and a switchover, which run Sluice on one computer."""

@@ -1,0 +1,1 @@
+"""Scripts for developers: setting up tools, building images and the manual, running test suites, and releasing."""

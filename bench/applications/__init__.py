@@ -1,1 +1,1 @@
-"""Real applications in switchovers, failovers and restores."""
+"""The benchmark of how real applications continue after switchovers, failovers and restores."""

@@ -1,1 +1,1 @@
-"""How long the commands of ``kubectl sluice`` take, compared with an earlier release and with their floors."""
+"""The benchmark of how long ``kubectl sluice`` commands take, compared with an earlier release and a lower bound."""

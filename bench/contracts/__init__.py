@@ -1,1 +1,1 @@
-"""Migration, translation and selection of Avro values in three versions."""
+"""The benchmark of replays that migrate, translate and select Avro values with three schema versions."""

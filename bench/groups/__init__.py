@@ -1,1 +1,1 @@
-"""Benchmark of consumer groups."""
+"""The benchmark of one operator that measures thousands of consumer groups."""

@@ -1,1 +1,1 @@
-"""The benchmark of moving in: how much of real Strimzi clusters the conversion keeps."""
+"""The benchmark of moving from Strimzi, which measures how much of real Strimzi clusters the conversion keeps."""

@@ -1,1 +1,1 @@
-"""A cluster in production: many brokers, three zones, and an operator that runs for months."""
+"""The benchmark of a cluster at production scale: many brokers, three zones, and a long-running operator."""

@@ -1,1 +1,1 @@
-"""Attempts to delete records from topics that a RetentionHold protects."""
+"""The benchmark that tries to delete records from topics that a RetentionHold protects."""

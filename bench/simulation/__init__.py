@@ -1,1 +1,1 @@
-"""The simulation of the whole operator, and replays at scale."""
+"""The benchmark of the whole operator's simulation, and of replays at scale."""

@@ -1,1 +1,1 @@
-"""The benchmark of standbys."""
+"""The benchmark of a standby's speed, delay, switchovers and failovers, compared with MirrorMaker 2."""

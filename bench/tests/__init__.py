@@ -1,1 +1,1 @@
-"""The duration of the test suites."""
+"""The benchmark of how long the test suites take."""

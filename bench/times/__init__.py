@@ -1,1 +1,1 @@
-"""The times that Sluice guarantees, which no test asserts."""
+"""The benchmark of the time limits that Sluice guarantees, which the tests don't assert."""

@@ -1,1 +1,1 @@
-"""Bad and harmless changes under real clients, for the canary benchmark and its scenarios."""
+"""Harmful and harmless changes to a cluster with real clients, for the canary benchmark and its scenarios."""

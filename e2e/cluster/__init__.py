@@ -1,1 +1,1 @@
-"""Providers of a local Kubernetes: kind, embedded (no Docker needed), or the one of the current kubeconfig."""
+"""The providers of a Kubernetes cluster for tests: kind, an embedded cluster without Docker, or the kubeconfig's."""

@@ -52,6 +52,15 @@ def list_comments_and_docstrings(file: Path) -> Iterator[tokenize.TokenInfo]:
                 yield token
 
 
+def test_every_package_has_a_docstring() -> None:
+    undescribed = [
+        file.parent.relative_to(ROOT).as_posix()
+        for file in PACKAGE.rglob("__init__.py")
+        if not ast.get_docstring(ast.parse(file.read_text(encoding="utf-8")))
+    ]
+    assert undescribed == []
+
+
 def test_a_docstring_begins_with_a_noun_or_an_imperative() -> None:
     clauses = [
         f"{file.relative_to(ROOT)}:{number}"

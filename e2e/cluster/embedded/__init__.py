@@ -1,1 +1,1 @@
-"""A real Kubernetes on one Linux machine without Docker: its own etcd, control plane, containerd and kubelet."""
+"""A real Kubernetes cluster on one Linux computer without Docker, with etcd, control plane, containerd and kubelet."""

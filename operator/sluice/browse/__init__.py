@@ -1,4 +1,4 @@
-"""Looking at a Kafka as a person: its records, timelines and listings, for the terminal and the dashboard alike.
+"""Reads records, timelines and listings from Kafka, for both the terminal and the dashboard. It prints nothing.
 
 Every request to Kafka has the credentials of a User that the person may use, never the operator's.
 """

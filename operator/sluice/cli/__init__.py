@@ -1,0 +1,1 @@
+"""The ``kubectl sluice`` commands, and the commands that containers run."""

@@ -1,1 +1,1 @@
-"""Reconcilers: they observe, ask ``plan`` for a decision, and carry it out."""
+"""The reconcilers, which observe the current state, get a decision from ``plan``, and carry that decision out."""

@@ -1,4 +1,7 @@
-"""The kopf handlers. ``kopf run -m sluice.handlers`` runs the operator in development."""
+"""The kopf handlers, which receive watch events and admission requests, and start the operator.
+
+In development, ``kopf run -m sluice.handlers`` runs the operator.
+"""
 
 from sluice.handlers import approvals, holds, kinds, owned_objects, startup, topic_requester_recording, users
 

@@ -1,1 +1,1 @@
-"""Sluice's own records in Kafka: ledger, audit log and positions."""
+"""The state that Sluice stores in Kafka, such as the replay ledger, the audit log and the positions of replays."""

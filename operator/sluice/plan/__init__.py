@@ -1,1 +1,1 @@
-"""Decisions: pure functions of what was observed. They know no client library and no clock."""
+"""Sluice's decisions, written as pure functions of the observed state that use neither clients nor the clock."""

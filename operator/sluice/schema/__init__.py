@@ -1,1 +1,1 @@
-"""Avro, JSON Schema and Protobuf: compile schemas, compare their versions, and read and write their values."""
+"""Compiles and compares Avro, JSON Schema and Protobuf schemas, and reads and writes values in these formats."""

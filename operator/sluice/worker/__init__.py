@@ -1,1 +1,4 @@
-"""Replay workers: processes that copy records. They know no Kubernetes."""
+"""The processes that copy records: the workers of replays, restores and standbys, and the archive writer.
+
+Nothing here uses the Kubernetes API.
+"""

@@ -1,1 +1,1 @@
-"""The commands ``kubectl sluice archive …``."""
+"""The ``kubectl sluice archive`` commands, which show, read and verify archives, and replace their keys."""

@@ -1,1 +1,1 @@
-"""Commands that look at a Kafka: `sluice.browse` reads, and these print."""
+"""The commands that list, read, search and produce records and topics. `sluice.browse` reads, and these print."""

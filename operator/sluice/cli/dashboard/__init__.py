@@ -1,1 +1,1 @@
-"""``kubectl sluice dashboard``: a page on this machine, and the server behind it."""
+"""``kubectl sluice dashboard``: a web page, and the server on the user's computer that provides its data."""

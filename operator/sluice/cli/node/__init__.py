@@ -1,1 +1,1 @@
-"""``kubectl sluice node``: restart, drain and remove single Kafka nodes."""
+"""The ``kubectl sluice node`` commands, which restart, drain or remove one Kafka node, or delete its stray folders."""

@@ -1,1 +1,1 @@
-"""``sluice replay`` and ``sluice audit``."""
+"""The ``kubectl sluice replay`` commands, which create, follow and control replays, and ``kubectl sluice audit``."""

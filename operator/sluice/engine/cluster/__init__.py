@@ -1,1 +1,1 @@
-"""MessagingClusters."""
+"""The reconciler of MessagingClusters, which runs the Kafka nodes, or checks an external cluster."""

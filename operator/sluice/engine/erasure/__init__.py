@@ -1,1 +1,1 @@
-"""Erasures: the reconciler, and what it does in Kafka and Kubernetes."""
+"""The reconciler of Erasures, which removes all records of one key from a topic and its archives."""

@@ -1,1 +1,1 @@
-"""Shared parts of all reconcilers: index, queue, connections, conditions."""
+"""The parts that all reconcilers share, such as the object index, the work queue, connections and conditions."""

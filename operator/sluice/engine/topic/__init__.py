@@ -1,1 +1,1 @@
-"""Topics."""
+"""The reconciler of Topics, which creates, changes, checks and deletes topics in Kafka."""

@@ -1,1 +1,1 @@
-"""The User reconciler: credentials, ACLs and quotas in Kafka."""
+"""The reconciler of Users, which manages their credentials, and their ACLs and quotas in Kafka."""

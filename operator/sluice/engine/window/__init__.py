@@ -1,1 +1,1 @@
-"""Deletion windows: topics that stay for a while after their objects, and can be restored."""
+"""The reconciler of DeletedTopics, which keeps a topic during its deletion window, and restores or deletes it."""

@@ -1,1 +1,1 @@
-"""Workers for an object of any kind: their Job, their pods and their credentials. Nothing here writes a status."""
+"""Runs the workers of an object of any kind, with their Job, pods and credentials. Nothing here writes a status."""

@@ -1,1 +1,1 @@
-"""Administrative requests to Kafka."""
+"""The admin client, which sends Kafka's administrative requests for topics, groups, ACLs and the cluster."""

@@ -1,4 +1,4 @@
-"""Requests that kafka-python doesn't know (yet), as it wants them: a schema in JSON, and a class of its name."""
+"""The definitions of requests that kafka-python doesn't support, each as a JSON schema and a class of that name."""
 
 from __future__ import annotations
 

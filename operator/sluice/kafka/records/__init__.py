@@ -1,1 +1,1 @@
-"""Batches of records: read, checked and rewritten."""
+"""Reads, checks and rewrites Kafka's record batches in memory."""

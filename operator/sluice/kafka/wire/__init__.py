@@ -1,1 +1,1 @@
-"""Kafka's protocol, as far as it takes to read and write records."""
+"""Sluice's own client for the part of Kafka's protocol that reads and writes records."""

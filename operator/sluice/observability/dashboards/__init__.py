@@ -1,4 +1,4 @@
-"""Dashboards for Grafana, which the chart has as files: made by ``python -m sluice.api.generate``."""
+"""The Grafana dashboards, which ``python -m sluice.api.generate`` writes into the chart as files."""
 
 from __future__ import annotations
 

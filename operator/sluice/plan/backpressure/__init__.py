@@ -1,1 +1,1 @@
-"""Decisions of backpressure: the limits that groups ask for, and the quotas that Users get."""
+"""Decisions about backpressure: the limits that consumer groups request, and the quotas that Users get."""

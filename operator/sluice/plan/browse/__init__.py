@@ -1,1 +1,1 @@
-"""Decisions and values of `sluice.browse`."""
+"""The decisions and values behind `sluice.browse`: what a search, timeline or listing contains, and its notation."""

@@ -1,1 +1,1 @@
-"""The desired state of a cluster's nodes, and the choice of the node that may restart now."""
+"""Decisions about MessagingClusters: their nodes, listeners, volumes and settings, and which node may restart now."""

@@ -1,1 +1,1 @@
-"""Findings of ``sluice doctor``, from objects that were collected before."""
+"""The checks of ``sluice doctor``, which derive findings from objects that the command has collected."""

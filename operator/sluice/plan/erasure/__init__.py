@@ -1,1 +1,1 @@
-"""Decisions about erasures."""
+"""Decisions about Erasures: their plan, their next step, and their result."""

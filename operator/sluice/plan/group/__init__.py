@@ -1,1 +1,1 @@
-"""Start positions of consumer groups, and their lag."""
+"""Decisions about ConsumerGroups: start positions, lag, snapshots, dead letters and deletion."""

@@ -1,1 +1,1 @@
-"""Decisions of a primary's operator when a standby is promoted."""
+"""The decisions of a primary's operator when its standby is promoted, such as how the primary is closed."""

@@ -1,1 +1,1 @@
-"""Placement of replicas and leaders, and moves that get them there without filling a disk."""
+"""Decisions about where replicas and leaders belong, and the moves that get them there without filling a disk."""

@@ -1,1 +1,1 @@
-"""Decisions about a Topic's schema: which changes are accepted, and what goes to a registry."""
+"""Decisions about a Topic's schema: which changes are accepted, and what is registered in a schema registry."""

@@ -1,1 +1,1 @@
-"""The own settings of a topic, the overrides that lie on them for a while, and the plan that respects both."""
+"""Combines a topic's own settings with the temporary overrides of holds, deletion windows and Erasures."""

@@ -1,1 +1,1 @@
-"""Settings of topics: what has to change, and what needs confirmation."""
+"""Decisions about Topics: which settings have to change, what needs a confirmation, and when records are deleted."""

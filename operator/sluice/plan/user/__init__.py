@@ -1,1 +1,1 @@
-"""ACLs, quotas and credentials of users."""
+"""Decisions about Users: their ACLs, quotas and credentials, and the rotation of their logins."""

@@ -1,1 +1,1 @@
-"""Decisions on workers, whichever kind of object they work for."""
+"""Decisions about workers' pods and logins, which are the same for every kind of object that has workers."""

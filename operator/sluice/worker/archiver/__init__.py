@@ -1,1 +1,1 @@
-"""The writer of an Archive: one worker that follows topics into a bucket."""
+"""The archive writer, which continuously copies the records of a cluster's topics into a bucket."""

@@ -1,1 +1,1 @@
-"""Pacing of the records that a worker sends."""
+"""Controls how fast a worker sends records: rate limits, the original timing, and pauses."""

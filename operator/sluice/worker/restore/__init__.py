@@ -1,1 +1,1 @@
-"""The source of a restore's workers, which read the archive's catalog and bucket themselves."""
+"""The source from which a restore's workers read records, directly from the archive's catalog and bucket."""

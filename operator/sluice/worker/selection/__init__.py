@@ -1,1 +1,1 @@
-"""Selection and transformation of the records to copy."""
+"""Selects the records that a worker copies, and changes them on the way to the target."""

@@ -1,1 +1,1 @@
-"""Dead brokers, lost machines, and partitions without a leader."""
+"""The steps that handle dead brokers, sick leaders, lost Kubernetes nodes and partitions without a leader."""

@@ -1,1 +1,4 @@
-"""Certificates and CAs of a cluster with ``spec.keys``. The entry point is `node_certificate_modes`."""
+"""The steps that issue and rotate a cluster's certificates and CAs with ``spec.keys``.
+
+The entry point is `node_certificate_modes`.
+"""

@@ -1,1 +1,1 @@
-"""Restarts, one node at a time, and upgrades."""
+"""The steps of rolling restarts and upgrades, and the measurements by which upgraded nodes are judged."""

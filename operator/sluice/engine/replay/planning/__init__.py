@@ -1,1 +1,1 @@
-"""Observations that a replay's plan is made of."""
+"""The code that reads from Kafka, archives and other objects what is needed to plan a replay."""

@@ -1,1 +1,1 @@
-"""ReplayJobs that move a consumer group."""
+"""The steps of Rewinds, which are ReplayJobs that change a consumer group's committed offsets."""

@@ -1,1 +1,1 @@
-"""Failover for brokers, machines and volumes that are gone."""
+"""Decisions about dead brokers, sick leaders, lost Kubernetes nodes and volumes, and unclean elections."""

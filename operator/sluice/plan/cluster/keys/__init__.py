@@ -1,1 +1,1 @@
-"""Decisions on the certificates and CAs of a cluster with ``spec.keys``."""
+"""Decisions about the rotation of a cluster's certificates and CAs with ``spec.keys``."""

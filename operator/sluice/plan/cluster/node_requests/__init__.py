@@ -1,1 +1,1 @@
-"""Users' requests for single nodes: their admission, the course of a restart, and their audit entries."""
+"""Decisions about users' requests to restart or drain a node or to delete stray folders, and their audit entries."""

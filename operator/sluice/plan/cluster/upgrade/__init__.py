@@ -1,1 +1,1 @@
-"""Steps of an upgrade, and whether a canary is healthy."""
+"""Decisions about upgrades: the next step, whether a canary is healthy, and when to roll back."""

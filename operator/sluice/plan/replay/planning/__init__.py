@@ -1,1 +1,1 @@
-"""The plan of a replay: its range, its records, its target, and what to warn of."""
+"""Builds a replay's plan: its range, the selected records, its target, and the warnings and refusals."""

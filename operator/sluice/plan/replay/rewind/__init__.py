@@ -1,1 +1,1 @@
-"""Plans that move a consumer group's committed offsets, or move them back."""
+"""Decisions about Rewinds, which change a consumer group's committed offsets, and about undoing them."""
