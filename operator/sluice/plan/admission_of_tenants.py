@@ -1,4 +1,4 @@
-"""Admission with tenants: new names outside a namespace's limits are refused, and accepted ones are warned of."""
+"""Admission rules for tenants: reject new Kafka names that a namespace may not use, and warn of existing ones."""
 
 from __future__ import annotations
 

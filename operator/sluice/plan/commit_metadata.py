@@ -1,4 +1,4 @@
-"""The metadata of committed offsets, and which of it is still true at another offset or in another Kafka cluster.
+"""Decides which metadata of a committed offset remains valid at another offset, or in another Kafka cluster.
 
 Kafka Streams keeps only times there: that of the partition, and those of the last windows that it has emitted. Other
 clients keep offsets there, for example, and records get new offsets when they are copied.

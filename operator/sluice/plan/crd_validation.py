@@ -1,4 +1,4 @@
-"""An API server's work on a manifest by its CRD, without a server: defaults, validation, and rules in CEL."""
+"""Applies a CRD to a manifest as the API server would, but offline: defaults, schema validation and CEL rules."""
 
 from __future__ import annotations
 

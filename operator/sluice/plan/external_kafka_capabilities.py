@@ -1,4 +1,4 @@
-"""The features that work with an external Kafka: by its requests, and by its answers to trials that change nothing."""
+"""Decides which features work with an external cluster, from its API versions and from harmless test requests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The topics that Sluice keeps for itself, on a Kafka that refuses some of their settings."""
+"""The settings of Sluice's own topics, and the messages for a Kafka cluster that rejects some of these settings."""
 
 from __future__ import annotations
 

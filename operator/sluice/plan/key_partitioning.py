@@ -1,4 +1,4 @@
-"""The rule from a key to a partition, for everything that writes keys: copies, Redrives and ``topic produce``.
+"""Chooses the partition for a record's key, in copies, Redrives and ``topic produce``.
 
 A key belongs where the topic's own writers put it. `sluice.kafka.records.key_partition` has their hashes.
 """

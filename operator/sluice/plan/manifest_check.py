@@ -1,4 +1,4 @@
-"""The check of manifests and their change without a cluster: admission, with the manifests as all that exists.
+"""Runs admission on manifests and their changes without a cluster, assuming that no other objects exist.
 
 The rules are the webhook's own (see `sluice.plan.admission_review`). This module adds the CRD's validation, and the
 findings that only a view of all manifests allows, such as two objects with one name in Kafka.

@@ -1,4 +1,4 @@
-"""From a time to an offset: the rule for copies, Rewinds, start positions, searches and retention.
+"""The rule that converts a time to an offset, for copies, Rewinds, start positions, searches and retention.
 
 Kafka finds the first offset that is dated at or after a time. That may be a transaction marker, or a record that is
 dated far ahead of its neighbours. Kafka passes over records without a timestamp, which may be of any age.

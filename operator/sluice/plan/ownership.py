@@ -1,4 +1,4 @@
-"""Ownership of a resource in Kafka: which object has a name, and which Kafka an object's status is about."""
+"""Decides which object owns a topic, group or user in Kafka, and which Kafka cluster an object's status describes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The states that an object may be in without its manifest showing it, and in which admission accepts more.
+"""Lists the states that a manifest doesn't show, but in which admission would accept a change that it rejects.
 
 ``kubectl sluice check`` first assumes that the previous manifests have taken full effect. But the usual way out of a
 change that is stuck is to revert it, and a check that rejects the revert blocks the repair. So if one of the states

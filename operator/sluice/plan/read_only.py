@@ -1,4 +1,4 @@
-"""Changes that Sluice would make in a Kafka that it only reads, in words."""
+"""Describes the changes that Sluice would make in a read-only cluster if it were allowed to write."""
 
 from __future__ import annotations
 

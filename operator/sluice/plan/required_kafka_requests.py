@@ -1,4 +1,7 @@
-"""The needs of each feature, compared with what a Kafka offers: for objects' refusals, and for ``doctor``."""
+"""Compares the requests that each feature needs with those that a Kafka cluster supports.
+
+The results appear in the refusals of objects, and in ``doctor``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Mistakes in specs that the CRDs let through, or would refuse without a remedy.
+"""Finds mistakes in specs that the CRDs accept, or that they would reject without explaining the solution.
 
 A new mistake is refused if it can't work; one that was stored before gets a warning.
 """

@@ -1,4 +1,4 @@
-"""The standby's part of a cluster's status, for decisions that don't depend on restores otherwise."""
+"""Reads the standby's part of a cluster's status, for code that otherwise doesn't depend on restores."""
 
 from __future__ import annotations
 

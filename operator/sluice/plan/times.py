@@ -1,4 +1,4 @@
-"""Times as Kafka and people write them, and numbers that may be meant as times."""
+"""Formats times and durations for Kafka and for people, and recognizes numbers that are probably meant as times."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Listeners that take tokens: the realms of their subjects, and their audiences."""
+"""Finds the listeners that accept tokens, and derives each one's audience and subject prefix (its *realm*)."""
 
 from __future__ import annotations
 

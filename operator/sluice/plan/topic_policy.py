@@ -1,4 +1,4 @@
-"""A topic's policy: the approvals, residency and ``delivery`` that hold for whoever reads or repeats its records.
+"""A topic's policy: the approvals, residency and ``delivery`` that apply whenever its records are read or replayed.
 
 The policy belongs to the records, so it outlasts the Topic for as long as any object still remembers it.
 """

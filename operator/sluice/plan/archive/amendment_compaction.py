@@ -1,4 +1,4 @@
-"""A shorter sum of an archive's amendments with the same effect, so that it doesn't grow with each Erasure's night."""
+"""Compacts an archive's amendments without changing their effect, so that each night's Erasures don't add up."""
 
 from __future__ import annotations
 

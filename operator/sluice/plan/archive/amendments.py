@@ -1,4 +1,7 @@
-"""Amendments: what the operator adds to an archive, in a chain of its own. Every reader applies them."""
+"""Amendments, with which the operator records changes to an archive, such as erased keys and expired commits.
+
+They form a chain that is separate from the writer's commits, and every reader applies them.
+"""
 
 from __future__ import annotations
 

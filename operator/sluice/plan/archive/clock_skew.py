@@ -1,4 +1,4 @@
-"""Wrong clocks of an archive's writer or operator: how they are noticed, told and undone."""
+"""Detects and reports a wrong clock of the archive writer or the operator, and corrects times in the future."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The times at which the archive writer starts bases: in rounds, and earlier for compacted topics with a long history.
+"""Schedules full copies (*bases*): in regular rounds, and earlier for compacted topics with a long history.
 
 `writer_full_copy_decisions` explains bases and their rounds. With rounds alone, a restore reads up to 0.9 * ``keep`` of
 first copies, although most records of a compacted topic are superseded. An *early base* copies all that Kafka has of

@@ -1,4 +1,4 @@
-"""The Kafka that an archive follows, and the Archive that writes it."""
+"""Decides which Kafka cluster and which Archive object may write to an archive, and in which archive generation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether an Archive is up to date, and the sentences on what it lacks."""
+"""Decides whether an Archive is up to date, and builds the messages about what it is missing."""
 
 from __future__ import annotations
 

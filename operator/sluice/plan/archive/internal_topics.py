@@ -1,4 +1,4 @@
-"""Topics that belong to one Kafka's own operation, and so are neither archived nor restored."""
+"""The topics that only serve the operation of one Kafka cluster, and that are neither archived nor restored."""
 
 from __future__ import annotations
 

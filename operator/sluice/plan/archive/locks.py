@@ -1,4 +1,4 @@
-"""The length of locks that are extended, and which objects are locked next.
+"""Decides how far object locks are extended, and which objects are locked next.
 
 Commits and amendments are both numbered. New numbers are locked as they come due, and before the locks of the earlier
 ones end, a *round* extends them all.

@@ -1,4 +1,7 @@
-"""Partitions that a restore point has only up to an open transaction: when they are late, and what users are told."""
+"""Reports held-back partitions, which a restore point contains only up to an open transaction.
+
+This module also decides when such a partition is overdue.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The times at which an archive's days are written again under new keys, and erased records are unreadable."""
+"""Calculates when archived records are re-encrypted under new keys, and when erased records become unreadable."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""The limits for records that stay beyond ``keep``, since restore points need them or others in the same commits.
+"""Limits how long records may remain in an archive beyond ``keep``.
+
+Records remain for longer if a restore point needs them, or needs other records in the same commits.
 
 Sluice promises that a record is gone by the end of its longest time in Kafka, the Archive's ``keep``, and four days. A
 first copy keeps that promise by itself, as no point needs it for longer. A base may not: it also has older records

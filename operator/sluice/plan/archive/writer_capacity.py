@@ -1,4 +1,4 @@
-"""The number of topics, and of days of their keys, that fit into the writer's Secret.
+"""Calculates how many topics, and how many days of their encryption keys, fit into the archive writer's Secret.
 
 Kubernetes refuses a Secret of more than 1 MiB. The writer would then get no new keys, and stop for all topics.
 """

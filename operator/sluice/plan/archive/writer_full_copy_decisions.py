@@ -1,4 +1,4 @@
-"""The archive writer's decisions about bases, encryption keys, and the contents of a restore point.
+"""The archive writer's decisions about full copies (*bases*), encryption keys, and the contents of a restore point.
 
 **Why bases exist.** An archive deletes commits that are older than ``keep``, but a restore needs everything that Kafka
 contained. In a compacted topic, that can be a record that was written once, years ago. So before a record's copy

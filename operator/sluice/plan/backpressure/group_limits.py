@@ -1,4 +1,4 @@
-"""Steps of a group's backpressure: the limit that it asks for on each User.
+"""Decides the next step of a group's backpressure, which is the write limit that it requests for each User.
 
 Limits are halved until the lag falls, stay while it does or is unknown, and rise once the group has caught up or would
 without them. They are leased: a group that can't measure the cause, or isn't reconciled, doesn't renew them, and they

@@ -1,4 +1,4 @@
-"""The quota of a User that groups want slowed.
+"""Derives a User's producer quota from the limits that the backpressure of ConsumerGroups requests.
 
 Kafka silences a client for (rate - quota) / quota times its window of ten to eleven seconds, without an upper limit. So
 a quota is at most halved at a time, whatever the groups ask for, and then stays for two windows.

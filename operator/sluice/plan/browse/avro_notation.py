@@ -1,4 +1,7 @@
-"""Avro values as they are shown, and back. A union's branch is named where its value alone would select another."""
+"""Converts Avro values to the JSON that commands show, and back.
+
+A union's branch is written by name if the value alone would select another branch.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Sentences on what a topic has, for a search that has found nothing. They quote records, so only readers get them."""
+"""Hints about a topic's contents, for a search that found nothing.
+
+The hints quote records, so only users who may read the topic get them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keep the meaning of Protobuf's enums, which a record's JSON has as numbers, in a schema that has other numbers.
+"""Renumbers the Protobuf enums in a record's JSON, so that they keep their meaning in a schema with other numbers.
 
 ``valueTypes`` says what each number stood for, as in ``{"/status": "shop.Status.PAID=1"}``.
 """

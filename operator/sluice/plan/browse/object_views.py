@@ -1,4 +1,4 @@
-"""The parts that all listings share: their JSON, their notes, and an object with its troubles."""
+"""The values that all listings share: their JSON form, their notes, and the summary of an object and its problems."""
 
 from __future__ import annotations
 

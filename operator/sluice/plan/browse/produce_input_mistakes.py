@@ -1,4 +1,4 @@
-"""Lines for ``topic produce`` that can hardly be meant as they would be written. A record can't be taken back."""
+"""Finds likely mistakes in the input lines of ``topic produce``, because a written record can't be taken back."""
 
 from __future__ import annotations
 

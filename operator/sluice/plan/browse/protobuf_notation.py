@@ -1,4 +1,4 @@
-"""Protobuf messages from JSON: Protobuf's own, or as they are shown.
+"""Encodes Protobuf messages from JSON, in Protobuf's own JSON format or in the format that Sluice prints.
 
 The two differ in ``Any`` and ``FieldMask``, which are shown as plain messages, and in fields that the schema lacks.
 """

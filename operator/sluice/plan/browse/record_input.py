@@ -1,4 +1,4 @@
-"""Records out of lines: plain ones, or the JSON that ``topic tail -o json`` prints."""
+"""Parses input lines into records. A line is plain text, or the JSON that ``topic tail -o json`` prints."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A key, a value or a header's value in a line for people."""
+"""Formats a record's key, its value or a header's value for a line of human-readable output."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keys and headers that are typed as ``topic tail`` shows them, turned into the bytes that the topic has."""
+"""Converts keys and headers from the notation that ``topic tail`` prints to the bytes that the topic contains."""
 
 from __future__ import annotations
 

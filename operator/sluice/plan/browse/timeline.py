@@ -1,4 +1,4 @@
-"""A topic's offsets over time: round buckets, their counts, and whether Kafka's lookups by time can be trusted.
+"""Counts a topic's offsets in time buckets of round sizes, and decides whether Kafka's lookups by time are reliable.
 
 A lookup answers with the first offset that is dated at or after a time. So behind a commit marker, or a record dated
 ahead, older records seem as late as it is. Samples of records reveal that, and then take the place of the lookups.

@@ -1,4 +1,4 @@
-"""The permissions that Kafka gives a User, as far as the ACLs in its spec tell."""
+"""Derives a User's permissions in Kafka from the ACLs in its spec."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The choice of one User for a person who has named none, by the ACLs in the Users' specs."""
+"""Chooses the User whose credentials a command uses if none was specified, by the ACLs in the Users' specs."""
 
 from __future__ import annotations
 

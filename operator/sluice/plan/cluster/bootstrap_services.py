@@ -1,4 +1,4 @@
-"""Whether a cluster may answer under the names in ``spec.bootstrapServices``.
+"""Decides whether a cluster may get the Services that ``spec.bootstrapServices`` lists.
 
 Such a name has usually led to another Kafka cluster, and a consumer that is still running remembers that cluster's
 offsets. Sluice can't see those consumers, and a name may become free at any time. So each Service needs a confirmation

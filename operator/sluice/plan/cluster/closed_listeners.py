@@ -1,4 +1,4 @@
-"""Whether a cluster serves an open listener, and the reasons that the listener allows nothing."""
+"""Explains why an open listener currently allows nothing, and decides whether its clients would use this cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Company certificates for listeners: the names they need, when brokers present them, and the roots for clients."""
+"""Decisions about listener certificates from a company's own PKI.
+
+This module decides which host names they need, when brokers present them, and which root CAs clients get.
+"""
 
 from __future__ import annotations
 

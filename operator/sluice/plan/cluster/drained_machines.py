@@ -1,4 +1,4 @@
-"""Drains of machines that have to share the PodDisruptionBudget with a rolling restart, or with a pinned node.
+"""Decides how drains of Kubernetes nodes share the PodDisruptionBudget with a rolling restart or a pinned node.
 
 A rolling restart can take hours, and GKE deletes a pod whose eviction it has tried for an hour. So the rolling restart
 pauses before each restart while a drain may be waiting. Unlike restarting the nodes of cordoned machines first, a pause

@@ -1,4 +1,4 @@
-"""The pods of Kafka that Kubernetes may evict, as when a machine is drained.
+"""Decides which of Kafka's pods Kubernetes may evict, as when a Kubernetes node is drained.
 
 Kubernetes chooses the pod, so the PodDisruptionBudget is open only while the restart gate would let any one node go
 down. A node that may go down while the others may not is left out of the budget. If a sick leader may go down, only

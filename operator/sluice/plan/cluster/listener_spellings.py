@@ -1,4 +1,4 @@
-"""Hints for listeners that are written as in Strimzi or in Kafka, which the CRD would refuse without a remedy."""
+"""Hints for listeners that use Strimzi's or Kafka's spelling, which the CRD would reject without a solution."""
 
 from __future__ import annotations
 

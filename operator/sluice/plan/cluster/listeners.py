@@ -1,4 +1,4 @@
-"""Listeners of a cluster: the one that a client uses, and those that every broker serves."""
+"""Chooses the listener that a client or a worker connects to, and finds the listeners that every broker serves."""
 
 from __future__ import annotations
 

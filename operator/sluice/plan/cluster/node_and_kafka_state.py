@@ -80,6 +80,7 @@ class NodeState:
     @property
     def why_not_restart(self) -> str:
         """The reason why the node can't be restarted, whatever the state of Kafka is; empty if there is none."""
+        # Kubernetes keeps a deleted claim only while a pod uses it, so stopping the pod completes the deletion.
         if self.volume_deleting:
             return (
                 f"the PersistentVolumeClaim of {self.name} is being deleted, so a restart would lose its data. Copy "

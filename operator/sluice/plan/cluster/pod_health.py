@@ -1,4 +1,7 @@
-"""Whether a node's pod is ready, starting or stuck (it crashes, lacks its image, or fits no machine), and why."""
+"""Decides whether a node's pod is ready, starting or stuck, and explains why.
+
+A pod is stuck if it crashes, if its image is missing, or if it can't be scheduled.
+"""
 
 from __future__ import annotations
 

@@ -56,6 +56,8 @@ def assess_sick_leader_stop(node: NodeState, nodes: Sequence[NodeState], kafka: 
     """As `assess_stop`, but the partitions in which the node is alone only need an eligible replica to take over."""
     if node.why_not_restart:
         return StopVerdict([node.why_not_restart])
+    # Kafka counts on a broker until its session has timed out, which takes several seconds. Until then, the checks
+    # below could choose a broker that is already down as the next leader.
     unnoticed = [
         other
         for other in nodes
@@ -91,6 +93,8 @@ def _successor_objections(node: NodeState, alone: Sequence[PartitionState], serv
     """Object to stopping a sick leader if one of the partitions in which it is ``alone`` would have no leader."""
     if any(partition.eligible is None for partition in alone):
         return [f"Sluice can't read which replicas could lead instead of {node.name}"]
+    # When the last in-sync replica stops, Kafka can elect an eligible replica (KIP-966) without losing committed
+    # records. If none is running, the partition has no leader, or gets one by an unclean election.
     stranded = [str(partition.name) for partition in alone if serving.isdisjoint(partition.eligible or ())]
     if not stranded:
         return []

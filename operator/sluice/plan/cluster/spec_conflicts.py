@@ -1,4 +1,4 @@
-"""Settings of a MessagingCluster that its CRD accepts and that can't work, most of them only together.
+"""Finds settings of a MessagingCluster that its CRD accepts but that can't work, mostly because they conflict.
 
 The first release accepted them. So a new conflict is refused, and one that a stored object has is only a warning.
 """

@@ -68,6 +68,8 @@ def list_quorum_objections(node: NodeState, nodes: Sequence[NodeState], quorum: 
     joining = [other for other in controllers if not (other.id in voters or other.leaving or other.idle)]
     if joining and node.id in voters:
         return [f"{format_node_subject(joining)} not in the controller quorum yet"]
+    # Kafka commits a change of its metadata only when a majority of the voters has it. Without that majority, no
+    # partition could get a new leader. A voter that lags has to catch up first, so it isn't counted.
     remaining = len(quorum.caught_up - {node.id})
     if remaining < quorum.majority:
         return [
@@ -103,6 +105,7 @@ def assess_partitions(node: NodeState, kafka: KafkaState) -> StopVerdict:
             # Followers can't fetch from this node now, so they would never catch up.
             only_on_this_node.append(str(partition.name))
         elif remaining < partition.needed:
+            # Kafka rejects writes with acks=all while a partition has fewer in-sync replicas than min.insync.replicas.
             too_few_in_sync.append(f"{partition.name} ({remaining} of {partition.needed})")
     if too_few_in_sync:
         return StopVerdict(

@@ -1,4 +1,4 @@
-"""Brokers that Kafka has and Kubernetes doesn't, as after restoring a backup from before they were added."""
+"""Warns of brokers that Kafka knows but that have no Kubernetes objects, as after restoring an older backup."""
 
 from __future__ import annotations
 

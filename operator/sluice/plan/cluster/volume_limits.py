@@ -1,4 +1,4 @@
-"""The field ``storage.growTo`` in a spec: which broker has it, and what admission says about it."""
+"""Finds the brokers whose pool sets ``storage.growTo``, and checks that field in admission."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Volumes of nodes: which are made, which grow, and what is refused."""
+"""Decides which of the nodes' volumes are created or expanded, and which changes of their size are refused."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether a cluster outlasts the loss of one zone or machine: where its voters are, and its partitions' replicas."""
+"""Decides from the placement of voters and replicas whether a cluster survives losing a zone or a Kubernetes node."""
 
 from __future__ import annotations
 

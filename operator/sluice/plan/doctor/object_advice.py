@@ -1,4 +1,4 @@
-"""The doctor's findings in objects of this API: their conditions, and manual interventions."""
+"""The doctor's findings about Sluice's own objects, from their conditions and from manual interventions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The doctor's findings in pods, volumes and the machines that they are on."""
+"""The doctor's findings about pods, volumes and the Kubernetes nodes that they are on."""
 
 from __future__ import annotations
 

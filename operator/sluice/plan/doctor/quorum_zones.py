@@ -1,4 +1,4 @@
-"""The zones of a cluster's controllers, where the user may read Kubernetes nodes and the operator may not."""
+"""Checks the zones of a cluster's controllers, for when the user may read Kubernetes nodes but the operator may not."""
 
 from __future__ import annotations
 

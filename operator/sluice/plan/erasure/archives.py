@@ -1,4 +1,7 @@
-"""An erasure's part in archives: they hide the key at once, and later destroy the keys that open its records."""
+"""Decisions and messages about an erasure in archives.
+
+An archive hides the erased key immediately, and later destroys the encryption keys of that key's records.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The date by which retention removes a key's records, and its corrections.
+"""Calculates the date by which retention deletes a key's records, and corrects it when the settings change.
 
 A promised date is corrected only if it becomes too early, so a shorter retention doesn't move it.
 """

@@ -1,4 +1,4 @@
-"""Spans of a topic that an erasure reads, and the records found there."""
+"""The offset ranges that an erasure searches for a key, and the records that it has found there."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Plans and results of erasures, from what was read. A result says no more than was proved."""
+"""Builds an erasure's plan and result from the searches for its key. A result claims only what was proved."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rule for the namespaces that may see a dead-letter topic's records in a status."""
+"""Decides in which namespaces a status may show the contents of a dead-letter topic's records."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Notices about a group's positions: which of them stay, and what they say of positions that Kafka doesn't have."""
+"""Builds the notices about a group's offsets, such as offsets that are out of range, and decides which are kept."""
 
 from __future__ import annotations
 

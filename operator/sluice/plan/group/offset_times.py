@@ -1,4 +1,4 @@
-"""Knowledge of one partition that all its groups share: which offsets can be read, and the times of their records.
+"""Remembers which offsets of a partition can be read, and their records' times. All groups share this data.
 
 One Fetch reads at one offset of each partition, however many groups there are. So what was read is remembered, and a
 position in between gets its time from the records around it, and from when the partition's end passed it.

@@ -1,4 +1,4 @@
-"""Start positions in restored topics, for a group that has come from the old cluster without Sluice's knowledge of it.
+"""Keeps a group from skipping records in restored topics, if its status didn't come along from the old cluster.
 
 Only the old cluster's status knew which partitions were added after the group had started. In the new cluster, a
 partition without an offset would look like a first start, and ``Latest`` would skip its records. So such partitions

@@ -1,4 +1,4 @@
-"""Share groups: the group configuration that a spec asks for, and what a Kafka lacks for it."""
+"""Decisions about share groups: the group configuration that a spec requests, and whether Kafka supports it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Positions of a consumer group at one time, and the names of such snapshots, which tell group, time and cause."""
+"""Snapshots of a consumer group's committed offsets, and their names, which contain the group, time and cause."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Held topics, as the other reconcilers see them: these leave a topic's retention alone until its last hold ends."""
+"""An index of held topics for the other reconcilers, which don't change their retention until the last hold ends."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Generate manifests for a Kafka's existing topics, users and groups. Applying them changes nothing in Kafka."""
+"""Generates manifests for a Kafka cluster's topics, users and groups. Applying them changes nothing in Kafka."""
 
 from __future__ import annotations
 

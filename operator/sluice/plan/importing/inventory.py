@@ -1,4 +1,4 @@
-"""The inventory of a Kafka's topics, users and groups: the operator reads it, and ``sluice import`` converts it."""
+"""The inventory of a Kafka cluster's topics, users and groups, which the operator reads for ``sluice import``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Conversions between the positions of a dismissal and sets of offsets."""
+"""Converts between the record positions in a dismissal's spec, such as ``0:7-9``, and sets of offsets."""
 
 from __future__ import annotations
 

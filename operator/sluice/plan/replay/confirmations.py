@@ -1,4 +1,4 @@
-"""Confirmations that people approve beside a replay's plan: to leave records out, and to show their content.
+"""Hashes the confirmations that approvers approve with a plan, such as leaving out records or showing their content.
 
 Two specs may copy the same records, and so have the same ledger key, but differ in these confirmations. A ReplayJob
 that continues a begun replay needs new approvals for confirmations that the first object didn't have.

@@ -1,4 +1,4 @@
-"""The records that gave a replay's expression a problem: totals of all partitions, and their place in messages."""
+"""Sums up the records that a replay's expression had problems with, and describes them in messages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The next action for a Copy or a Redrive, by the replay's state and by what people want of it."""
+"""The state machine of a Copy or a Redrive, which maps its current and its desired state to the next action."""
 
 from __future__ import annotations
 

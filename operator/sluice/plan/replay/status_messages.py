@@ -1,4 +1,4 @@
-"""Reports on a ReplayJob: what a step has found or done, in the words that users read.
+"""The reports that a ReplayJob's steps return, with the messages that users read in its status.
 
 Steps only return them. `sluice.engine.replay.status` turns each into the status, an Event and metrics.
 """

@@ -1,4 +1,4 @@
-"""Transfers of each broker's replicas, and the steps to remove a broker that the spec no longer has."""
+"""Decides which brokers are drained, replaced, filled or balanced, and the steps that remove a broker."""
 
 from __future__ import annotations
 
@@ -176,4 +176,6 @@ def next_removal_step(broker: LeavingBroker) -> RemovalStep:
         return RemovalStep.STOP
     if broker.runs:
         return RemovalStep.WAIT
+    # Kafka keeps the registration of a stopped broker until it is unregistered. That request contains no epoch, so it
+    # would also unregister a broker that is running, and must only be sent after the stop.
     return RemovalStep.UNREGISTER if broker.registered else RemovalStep.DELETE

@@ -1,4 +1,6 @@
-"""The cheapest way to shift traffic or weight from one broker to another, without unbalancing the other of the two.
+"""Finds the cheapest exchange of replicas that shifts traffic or disk usage from one broker to another.
+
+An exchange that evens out one of the two measures must not unbalance the other.
 
 An exchange is one replica that goes to the taker, and the replicas that come back for it. Mostly none has to come
 back. Cold replicas do if a hot one would fill the taker's disk too much, and hot ones if a large one would bring too

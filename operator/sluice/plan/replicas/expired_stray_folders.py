@@ -1,4 +1,4 @@
-"""Stray folders that their topic's retention would have deleted, so that the topic's owner has asked for that."""
+"""Decides whether a stray folder has expired. Its topic's retention then counts as the request to delete it."""
 
 from __future__ import annotations
 
@@ -26,6 +26,8 @@ def has_folder_expired(
     delete the records: a temporary setting never causes a deletion, and one that pauses retention keeps the folder.
     """
     newest_ms = folder.evidence.max_timestamp_ms if folder.evidence else None
+    # Kafka gives a topic that is created again a new id. The retention of that topic says nothing about the records of
+    # an earlier topic with the same name.
     if newest_ms is None or not folder.topic_id or folder.topic_id != topic.id:
         return False
     age_ms = now.timestamp() * 1000 - newest_ms

@@ -1,4 +1,4 @@
-"""The order in which a broker's replicas are offered to a broker that is being filled.
+"""Ranks a broker's replicas by how suitable they are for moving to a broker that is being filled.
 
 A replica is better if its move gains a rack, then if it balances leaders, then if its topic is shared more unevenly
 between the two brokers, and then if it is larger. A complete plan for a large cluster compares millions of replicas.

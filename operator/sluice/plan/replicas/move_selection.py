@@ -1,4 +1,4 @@
-"""Moves of replicas: off brokers that are leaving or gone, back to those that return, to more racks, to new brokers.
+"""Chooses replica moves: off leaving or lost brokers, back to returning ones, to more racks, and to new brokers.
 
 Pure and without memory: moves follow from the present placement, so they can be interrupted anywhere. A new replica
 takes its predecessor's position in the list, which keeps leaders spread. Kafka removes a replica only when its

@@ -1,4 +1,4 @@
-"""The next step of moving replicas: what is written down, throttled, begun, cancelled and tidied up, in this order.
+"""Plans the next step of moving replicas: what to record, throttle, start, cancel and clean up, in this order.
 
 Earlier steps are read back from Kafka, where Sluice's moves and throttles have a marker
 (`sluice.plan.replicas.throttles`). A broker's replicas are recorded before other brokers take them over.

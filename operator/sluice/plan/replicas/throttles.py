@@ -1,4 +1,4 @@
-"""Throttles of moves (KIP-73): which replicas of a topic count, and at what rate brokers copy them.
+"""Plans replication throttles (KIP-73): which replicas of a topic are throttled, and the brokers' rate.
 
 Sluice adds an entry with an impossible broker id to a topic's throttled replicas. This marker shows in Kafka itself
 that the list and its moves are Sluice's; other tools' lists are never touched. The rate is a cluster-wide default, set

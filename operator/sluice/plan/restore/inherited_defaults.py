@@ -1,4 +1,4 @@
-"""The old brokers' defaults, which become settings of each topic where the new brokers have other ones.
+"""Turns the old brokers' defaults into settings of each restored topic, where the new brokers' defaults differ.
 
 Otherwise, brokers that keep records for a week would delete most of a topic that was kept for a year, and all of a
 table that was compacted.

@@ -1,4 +1,7 @@
-"""The ids that the topics of a point have had in other Kafkas. The newest ledger and statuses may have any of them."""
+"""Finds the ids that a restore point's topics had in other Kafka clusters.
+
+The newest ledger and the objects' statuses may contain any of these ids.
+"""
 
 from __future__ import annotations
 

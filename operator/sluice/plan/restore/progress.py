@@ -1,4 +1,4 @@
-"""The progress of a restore by its workers' positions, and what follows from these at the end."""
+"""Calculates a restore's progress from its workers' positions, and at the end the groups' translated offsets."""
 
 from __future__ import annotations
 

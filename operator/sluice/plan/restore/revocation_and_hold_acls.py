@@ -1,4 +1,4 @@
-"""The ACLs that a restored Kafka gets: those of revocations and of holds. They grant nothing.
+"""Chooses the ACLs that carry revocations and holds into a restored Kafka cluster. None of them grants access.
 
 Valid logins and tokens' subjects aren't among them: Users create theirs again, and would take these for a stranger's.
 """

@@ -1,4 +1,4 @@
-"""The size that a topic will have when it is restored, from its bytes in the archive and its size in the lost Kafka."""
+"""Estimates a restored topic's size from its bytes in the archive, and from its size in the original cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The next action for a cluster's restore, by the restore's state and by what people want of it."""
+"""The state machine of a restore, which maps its current and its desired state to the next action."""
 
 from __future__ import annotations
 

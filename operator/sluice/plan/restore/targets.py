@@ -1,4 +1,4 @@
-"""The topics of the new Kafka: which can be restored into, and their settings during and after a restore."""
+"""Decides which topics of the new Kafka cluster can be restored into, and their settings during and after that."""
 
 from __future__ import annotations
 

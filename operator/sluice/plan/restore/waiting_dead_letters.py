@@ -1,4 +1,4 @@
-"""The dead letters that no longer wait, carried through a restore or a promotion.
+"""Keeps dead letters that were already handled from waiting again after a restore or a promotion.
 
 The restore point has the first waiting offsets as those of the `waiting_groups`, and the ledger has what each Redrive
 and dismissal has handled. Whatever is beyond those offsets waits again.

@@ -1,4 +1,4 @@
-"""Messages for DeletedTopics and Erasures whose MessagingCluster goes while a topic has their temporary settings.
+"""Messages for DeletedTopics and Erasures whose cluster is deleted while their temporary settings are still in place.
 
 Only these objects know the topic's previous settings, and they act only through the cluster that they name.
 """

@@ -1,4 +1,4 @@
-"""Settings that Sluice gives a topic for a while, and the topic's own settings beneath them.
+"""The temporary settings that holds, deletion windows and Erasures give a topic, and the settings that they replace.
 
 Whoever decides something by ``cleanup.policy``, ``retention.*`` or the compaction lags asks here. Kafka's values say
 only what Kafka does today.

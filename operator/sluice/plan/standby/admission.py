@@ -1,4 +1,4 @@
-"""Warnings for changes to a MessagingCluster that don't do to a standby what the user probably expects."""
+"""Admission warnings for changes to a standby's spec that probably don't have the effect that the user expects."""
 
 from __future__ import annotations
 

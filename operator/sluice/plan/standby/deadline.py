@@ -1,4 +1,4 @@
-"""The deadline of a switchover. The standby sets it, and the primary cancels, because the standby may be gone."""
+"""The deadline of a switchover. The standby sets it, but the primary enforces it, because the standby may be down."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The offsets that a standby's consumer groups need, and the changes that lead there."""
+"""Decides which offsets a standby's consumer groups need, and the commits and deletions that set them."""
 
 from __future__ import annotations
 

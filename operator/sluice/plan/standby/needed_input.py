@@ -1,4 +1,4 @@
-"""The first offsets that a standby keeps, so that the groups of a restore point find all their input.
+"""Finds the first offsets that a standby must keep, so that a restore point's groups can still read their input.
 
 A restore point's groups can be older than its topics, if an open transaction held it back. The primary may have deleted
 records since then that these groups will read again. Kafka Streams does that in its repartition topics all the time.

@@ -1,4 +1,4 @@
-"""The part of the primary that a standby has, judged by its workers' positions."""
+"""Calculates from the workers' positions how much of the primary a standby has copied."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Changes to the request for a promotion, and which of them a break-glass still covers.
+"""Tracks changes to the request for a promotion, and decides which of them an earlier break-glass still covers.
 
 A request that is withdrawn or changed gets another plan hash, so its approvals no longer count. An *extension* is a
 change with which a failover only gives up more. It loses the approvals too, but not a break-glass, because the person

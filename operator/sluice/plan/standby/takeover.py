@@ -1,4 +1,4 @@
-"""Whether the promotion in the agreement is this standby's own.
+"""Decides whether the promotion in the handover agreement was made by this standby, or by a clone of it.
 
 A clone of a standby's volumes has the same Kafka id and the same record, and may even have the same request. So just
 before it takes over, a standby notes a token and the time in its record, and it opens only for an entry with both.

@@ -1,4 +1,4 @@
-"""Topics that Sluice created for an object, and topics that it found: the latter lose nothing without confirmation."""
+"""Distinguishes topics that Sluice created from adopted topics, which lose no data without a confirmation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A change of the retention of a topic: what it deletes by its class, and which confirmations count.
+"""Decides what a change of a topic's retention class deletes, and which confirmations apply to the change.
 
 With a class, a confirmation counts once: the status remembers those that were set when the retention was last applied.
 Without one, it counts until the spec is applied. If Kafka keeps more after that, Kafka may know a newer spec.

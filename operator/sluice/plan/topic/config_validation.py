@@ -1,4 +1,4 @@
-"""Settings that Kafka would refuse for a topic, by its own definitions, with the names and values to set."""
+"""Finds topic settings that Kafka's own definitions would reject, and suggests the correct names and values."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The retention of topics that set none themselves: the default of all brokers, shortened by confirmation only.
+"""Checks changes of the brokers' default retention, which can be shortened only with a confirmation.
 
 A change is judged topic by topic, as if it were made on each topic that uses the default
 (`sluice.plan.topic.config_changes`).

@@ -1,4 +1,4 @@
-"""The replication and the writers that a topic's ``delivery`` demands."""
+"""Checks that a topic's replication and its producers provide the guarantee in its ``delivery`` field."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The full scan over a topic's records: when one is due, its result, and the versions that it has shown to be gone."""
+"""Decides when a topic's full scan is due, sums up its result, and finds the schema versions still in the topic."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The partitioner that explains where a writer's keys are, and whether a topic's records fit the declared one."""
+"""Finds the partitioner that explains where a producer put its keys, and compares it with the declared one."""
 
 from __future__ import annotations
 

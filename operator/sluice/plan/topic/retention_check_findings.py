@@ -1,4 +1,4 @@
-"""Findings of a check of a watched topic: the part that `until_consumed` and `misdated_records` share."""
+"""The results of checking a topic's records for retention, which `until_consumed` and `misdated_records` share."""
 
 from __future__ import annotations
 

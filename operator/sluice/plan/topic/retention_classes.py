@@ -1,4 +1,4 @@
-"""Retention classes: the settings that keep their promises, and what Topics and clusters can't do with them."""
+"""Derives the topic settings that implement a retention class, and checks how Topics and clusters use classes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The report on retention: how long each topic of a Kafka keeps records, and by which class."""
+"""The retention report, which shows how long each topic of a Kafka cluster keeps records, and by which class."""
 
 from __future__ import annotations
 

@@ -165,6 +165,7 @@ def _keeps_less(key: str, before: Mapping[str, str | None], after: Mapping[str, 
     if key == CLEANUP_POLICY:
         limited = any(_limit(after.get(limit)) < math.inf for limit in (RETENTION_MS, RETENTION_BYTES))
         return "compact" in new - old or ("delete" in new - old and limited)
+    # Kafka applies retention.ms and retention.bytes only to topics whose cleanup.policy includes `delete`.
     return "delete" in old | new and _limit(after[key]) < _limit(before[key])
 
 

@@ -1,4 +1,4 @@
-"""The effect of a shorter retention: how many records and bytes go, and who still needs them."""
+"""Estimates how many records and bytes a shorter retention deletes, and which consumers still need them."""
 
 from __future__ import annotations
 

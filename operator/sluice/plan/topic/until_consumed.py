@@ -105,6 +105,8 @@ class Backlog:
 
         def position(group: str, place: TopicPartition) -> int:
             offset = self.committed.get(group, {}).get(place, 0)
+            # Kafka doesn't check a committed offset against the log. An offset beyond the end can be left from an
+            # earlier topic of the same name, so it doesn't show that the group has read these records.
             return offset if offset <= self.ends[place].end else 0
 
         return {group: {place: position(group, place) for place in self.ends} for group in self.rule.groups}

@@ -1,4 +1,4 @@
-"""ACLs for clusters with ``allow.everyone.if.no.acl.found=true``.
+"""Finds new ACLs that would lock out other clients, in clusters with ``allow.everyone.if.no.acl.found=true``.
 
 Such a cluster allows everything on a resource without ACLs. The first ACL on it, whoever it is for, locks out all other
 clients.

@@ -1,4 +1,4 @@
-"""Whether Sluice created a principal for a User, as the User's status and Secret tell."""
+"""Decides from a User's status and Secret whether Sluice created its principal."""
 
 from __future__ import annotations
 

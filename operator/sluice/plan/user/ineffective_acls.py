@@ -1,4 +1,4 @@
-"""ACLs without effect, which Kafka accepts all the same.
+"""Finds ACLs that Kafka accepts, but that have no effect.
 
 Their names match nothing, as other tools write them (``orders-*``). Or Kafka never checks their operations for that
 kind of resource (``Write`` on a Group). Or their hosts differ from the text that Java prints for a client's address.

@@ -1,4 +1,4 @@
-"""Logins as Kafka knows them: their names, the ACLs that make them valid, and brokers' reports of their use.
+"""The representation of logins in Kafka: their names, the ACLs that make them valid, and brokers' usage reports.
 
 broker_image/README.md has the contract with the brokers.
 """

@@ -1,4 +1,4 @@
-"""The end of a replaced login: once every broker has seen it unused, after ``maxOverlap``, or when it expires."""
+"""Decides when a previous login ends: once all brokers report it unused, after ``maxOverlap``, or when it expires."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The User that an open listener may act as, and the reasons that it allows nothing."""
+"""Decides whether an open listener may act as a User, and explains why not."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether a User gets a new login, and whether its other logins end with that.
+"""Decides whether a User gets a new login, and whether its other logins end at the same time.
 
 Kafka knows which logins are valid and when the last revocation was, and the Secret has the present login. So neither a
 Secret nor a status from a backup can make a revoked login valid again.

@@ -1,4 +1,4 @@
-"""A password that a User brings in a Secret of its own: whether Sluice takes it, and which login gets it.
+"""Decides whether Sluice accepts a password from the user's own Secret, and which login gets that password.
 
 Clients of such a User usually have its name in their configuration. So a new password replaces the previous one under
 the same name, and only a revocation changes the name.

@@ -1,4 +1,4 @@
-"""Admission checks of deletion windows: a topic name in a window is refused, and long windows get a warning."""
+"""Admission rules for deletion windows: reject a new Topic whose topic is in one, and warn of long windows."""
 
 from __future__ import annotations
 

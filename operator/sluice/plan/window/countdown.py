@@ -1,4 +1,4 @@
-"""The end of a deletion window: its countdown, which a write restarts, and the minimum retentions that prolong it."""
+"""Calculates when a deletion window ends. A write restarts the countdown, and a minimum retention can extend it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Offsets of the groups that read a topic in its window: Kafka lets those of idle groups expire."""
+"""Saves the offsets of groups that read a topic in its deletion window, because Kafka expires idle groups' offsets."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""DeletedTopics as the other reconcilers, admission and commands see them."""
+"""Looks up and interprets DeletedTopics for the other reconcilers, for admission and for commands."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Minimum retentions: records written under a class's ``atLeast`` stay, whatever becomes of the Topic.
+"""Minimum retentions, which keep records that were written under a class's ``atLeast``, even without the Topic.
 
 A minimum retention uses the present ``atLeast`` of its class, so the cluster's owner can lower it, and nobody else. A
 lower ``keep`` counts only with a new confirmation in the class.

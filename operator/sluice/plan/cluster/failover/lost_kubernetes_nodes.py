@@ -1,4 +1,4 @@
-"""Machines (nodes of Kubernetes) that are lost: when that is certain, and whether their volumes are replaced.
+"""Decides when a Kubernetes node is certainly lost, and whether the volumes on it are replaced.
 
 A machine that is merely NotReady may still run its pods and write to its disks. Nothing here follows from that alone.
 
@@ -197,6 +197,8 @@ def plan_lost_volume(
 def _explain_danger(node: NodeState, kafka: KafkaState) -> str | None:
     """The reason that the volume must not be replaced, even by hand; or None."""
     quorum = kafka.quorum
+    # Deleting or tainting a Node object doesn't stop the processes on that Kubernetes node. So Kafka's heartbeats can
+    # show that the Kafka node is still running there, although Kubernetes reports it as lost.
     if node.id in kafka.brokers or node.id in quorum.caught_up:
         return (
             f"Kafka still receives heartbeats from {node.name}, so its Kubernetes node is still running. Shut that "

@@ -1,4 +1,4 @@
-"""Unclean elections: whether a confirmation in the spec covers a partition's present state, and what it lacks.
+"""Decides whether the spec's confirmation of an unclean election fits the partition's state, and what is missing.
 
 The controllers elect a clean leader if they can, even when asked for an unclean election. Nobody must discard records
 that would have come back. So a confirmation names the topic's id, the leaderless epoch, and each broker that has every
@@ -67,6 +67,8 @@ def decide_unclean_election(
             f"{place}: none of its replicas is running ({_name_brokers(state.replicas)}), so none can become leader",
             waits=True,
         )
+    # Kafka raises the leader epoch with each new leader, so the epoch identifies one outage of the partition. The topic
+    # id is needed too, because a topic that is created again starts its epochs again.
     is_for_this_epoch = confirmation.topic_id == state.topic_id and confirmation.leader_epoch == state.leader_epoch
     if is_for_this_epoch and offline_complete <= set(confirmation.abandon):
         return ElectionAllowed(frozenset(offline_complete))

@@ -1,4 +1,7 @@
-"""Rotations of a cluster's certificates and CAs: lifetimes, when one is due, and its record beside the new key."""
+"""The lifetimes of a cluster's certificates and CAs, when their rotation is due, and the record of each rotation.
+
+The record is stored beside the new private key.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Refusals: client failures on an upgraded broker that last, and that neither its past nor other brokers explain.
+"""Finds *refusals*: lasting client failures on an upgraded broker that neither its past nor other brokers explain.
 
 Clients back off after a failure, so four errors in a minute can mean that a group is dead. Therefore a refusal is
 recognized by its persistence, and not by a share of the requests.

@@ -1,4 +1,4 @@
-"""Silences: offsets that grew in every sample before an upgraded broker got the change, and have stopped.
+"""Finds *silences*: offsets that grew in every sample before a broker was upgraded, and have stopped since.
 
 Only a complete stop counts. A producer without keys spreads its records so unevenly that a ratio of growth means
 nothing in a minute.

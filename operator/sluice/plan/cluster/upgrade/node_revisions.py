@@ -1,4 +1,4 @@
-"""The revision that each node has to run now, until the upgrade decides to restart it with the spec's.
+"""Decides which revision each node has to run until the upgrade restarts it with the spec's revision.
 
 A node's *previous* revision is the last one that was proven: the one that it ran before the first change that hasn't
 completed. Further changes of the spec leave it as it is, so that a rollback never ends halfway.

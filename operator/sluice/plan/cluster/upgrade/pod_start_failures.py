@@ -1,4 +1,4 @@
-"""Obstacles that keep Kafka from running in a node's pod, and those of them that a change of the pod can cause."""
+"""Finds what keeps Kafka from starting in a node's pod, and whether a change to the pod can have caused that."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether upgraded nodes do as well as the others: from what the probe has measured, and what Kafka says.
+"""Decides from the probe's measurements and the ISR whether upgraded nodes perform as well as the other nodes.
 
 Pure. A missing measurement is no success: without enough measurements the upgrade pauses.
 """

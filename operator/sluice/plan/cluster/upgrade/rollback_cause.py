@@ -1,4 +1,4 @@
-"""Whether trouble in an upgrade is the fault of the new revision. Only then is the upgrade rolled back.
+"""Decides whether the new revision has caused a problem in an upgrade. Only then is the upgrade rolled back.
 
 The rule: trouble isn't the revision's fault if the revision can't have caused it, if the node has run with the revision
 and now only lacks a place to run, if it lagged before it got the revision, or if nodes without the revision have the

@@ -1,4 +1,4 @@
-"""The report's lines about the fields of a Kafka and its node pools that don't reach the MessagingCluster."""
+"""The report's lines about the fields of a Kafka object and its node pools that aren't converted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Advice on the fields of a Kafka and its node pools that the conversion hasn't read."""
+"""Advice on the fields of a Kafka object and its node pools that the conversion hasn't read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The records that a Copy or a Redrive selects. Keys, headers and expressions are complete, since each one decides."""
+"""Describes which records a Copy or a Redrive selects.
+
+Keys, headers and expressions are never shortened, because each of them affects the selection.
+"""
 
 from __future__ import annotations
 

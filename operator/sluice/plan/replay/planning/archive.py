@@ -1,4 +1,4 @@
-"""A replay from an archive: which topic of a name it reads, who may read it, and what its range lacks."""
+"""Plans a replay from an archive: which topic id it reads, who may read it, and which offsets are missing."""
 
 from __future__ import annotations
 

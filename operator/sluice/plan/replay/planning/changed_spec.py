@@ -1,4 +1,4 @@
-"""A ReplayJob that was applied with another spec before: what is copied already isn't copied again.
+"""Plans a ReplayJob whose spec has changed, so that it doesn't copy again what its earlier specs have copied.
 
 If the earlier spec differs only in its range or in its handling of invalid records, the replay copies the rest,
 provided that this is one offset range in each partition and follows all that was copied. Otherwise the replay is

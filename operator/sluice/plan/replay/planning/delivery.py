@@ -1,4 +1,4 @@
-"""The demands that Topics' ``delivery`` and ``partitioner`` make of a replay."""
+"""Checks a replay against the ``delivery`` and ``partitioner`` fields of its Topics."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The range of a replay as it is asked for, partition by partition."""
+"""Resolves the range in a replay's spec to the requested start and end in each partition."""
 
 from __future__ import annotations
 

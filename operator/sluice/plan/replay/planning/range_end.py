@@ -1,4 +1,4 @@
-"""The end of a range by time: how far a plan reads past it, and the offset at which the range ends."""
+"""Finds the offset at which a range with an end time ends, and decides how far planning reads beyond that time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Warnings of a plan about its range, and the clauses of the outcome that repeat them."""
+"""A plan's warnings about its range, and the clauses that repeat them in the replay's result."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The routing of a Copy or a Redrive in its plan: its source and targets, their part of the hash, and their checks."""
+"""Plans where a Copy or a Redrive sends records: its source and targets, their checks, and their part of the hash."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A replay's selection and changes in its plan: their part of the hash, refusals and warnings."""
+"""Plans how a replay selects and changes records: these settings' part of the plan's hash, refusals and warnings."""
 
 from __future__ import annotations
 

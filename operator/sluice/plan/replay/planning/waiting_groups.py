@@ -1,4 +1,4 @@
-"""The consumer groups whose committed offsets are the first waiting dead letters of a topic.
+"""Plans the consumer groups whose committed offsets mark the first waiting dead letters of a topic.
 
 The ledger's offsets mean nothing after a restore or a promotion, but the offsets of groups are translated. These groups
 never have members, and only the end of a restore or a promotion uses their offsets.

@@ -1,4 +1,4 @@
-"""Counts of the records that gave a selection's expression a problem, by cause: as they are stored, and in words."""
+"""Counts the records that a selection's expression had problems with, by cause, and stores and describes the counts."""
 
 from __future__ import annotations
 

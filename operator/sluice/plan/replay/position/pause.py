@@ -1,4 +1,4 @@
-"""The reason that a worker pauses: as committed with its position, and in words."""
+"""The reason why a worker pauses, which it commits with its position, and the message about it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The note that a restore's worker commits with a partition's position, to say why that stands still."""
+"""The note that a restore's worker commits with a partition's position, to explain why it doesn't advance."""
 
 from __future__ import annotations
 

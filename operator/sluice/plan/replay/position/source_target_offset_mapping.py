@@ -1,4 +1,4 @@
-"""Bookmarks: offsets of a source partition whose places in the target are committed with the copy's position.
+"""*Bookmarks*: source offsets for which a worker commits the matching target offsets with its position.
 
 A position has the target offset of each bookmark that has a copied record at or after it, and then the offset after the
 last copied record. It has nothing before the first record is copied.
