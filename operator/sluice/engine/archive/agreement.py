@@ -1,4 +1,4 @@
-"""The agreement of the newest archive generation, which decides who may start the next one."""
+"""Reads the handover agreement of the newest archive generation, which decides who may start the next one."""
 
 from __future__ import annotations
 

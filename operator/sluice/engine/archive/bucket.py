@@ -1,4 +1,4 @@
-"""The first steps of an Archive: open its bucket, find its Kafka, and decide whether it may write there."""
+"""An Archive's first steps: open the bucket, connect to Kafka, and decide whether the Archive may write there."""
 
 from __future__ import annotations
 

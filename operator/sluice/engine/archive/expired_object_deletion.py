@@ -1,4 +1,4 @@
-"""The deletion of what has expired in an archive, a piece in each pass."""
+"""Deletes an archive's expired objects, for a limited time in each reconciliation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The Secret through which the workers of a replay read an archive, and the stop of all readers for an Erasure."""
+"""Maintains the Secret with the signed URLs and keys (the *grant*) with which a replay's workers read an archive.
+
+This module also stops all workers that read the archive when an Erasure requires that.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The steps that have days written again under new keys, for erasures and leaked keys, and destroy the old keys."""
+"""The steps that re-encrypt archived records after an erasure or a key leak, and destroy the old encryption keys."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The restore points before the newest: the commits that stay for them, and how far back they are whole and exact."""
+"""Reports how far back the older restore points are complete and exact, and finds the commits that they need."""
 
 from __future__ import annotations
 

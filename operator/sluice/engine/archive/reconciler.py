@@ -1,4 +1,4 @@
-"""The reconciler of Archives: its list of steps, and their deletion."""
+"""The Archive reconciler: its list of steps, and the handling of deleted Archives."""
 
 from __future__ import annotations
 

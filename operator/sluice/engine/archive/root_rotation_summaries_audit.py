@@ -1,4 +1,4 @@
-"""The steps that keep an archive in order: rotations of its root key, summaries, and entries in the audit log."""
+"""Three routine steps of an Archive: rotate the root key, summarize new commits, and write to the audit log."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Tests the requests of expiry, Erasures and locks, which an archive may otherwise not send for months."""
+"""Tests that the bucket accepts the requests that expiry, Erasures and object locks need.
+
+Without this test, an archive might not send these requests for months.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Listeners with which nodes run, and the addresses that they give to clients or use for the controllers."""
+"""Reads the listeners, advertised addresses and controller addresses that the Kafka nodes currently run with."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Data of a MessagingCluster (volumes, identity, authorities): kept or deleted with the object, as its spec says then.
+"""Keeps or deletes a deleted MessagingCluster's volumes, identity and CAs, as its ``deletionPolicy`` specifies.
 
 No data has the MessagingCluster as owner: Kubernetes would delete owned objects whatever the spec says by then. With
 ``deletionPolicy: Delete``, the operator deletes the data itself while its finalizer keeps the MessagingCluster.
@@ -150,6 +150,8 @@ async def _disown(objects: ClusterObjects) -> None:
 
 def _is_orphaning(cluster: Cluster, objects: ClusterObjects) -> bool:
     """Whether nodes outlive the MessagingCluster, since it is deleted with ``--cascade=orphan``."""
+    # Kubernetes removes its `orphan` finalizer once it has taken the owner references off the dependent objects. That
+    # can happen before Sluice sees the finalizer, so a StatefulSet without an owner counts as well.
     return _ORPHAN in cluster.finalizers or any(
         not body["metadata"].get("ownerReferences") for body in objects.all("StatefulSet")
     )

@@ -1,4 +1,6 @@
-"""Evictions of Kafka's pods, as from a machine that is drained: one at a time, and none before the last has caught up.
+"""Updates the PodDisruptionBudget so that Kafka's pods are evicted one at a time, as when a Kubernetes node is drained.
+
+No pod may be evicted until the previously evicted broker has caught up.
 
 Kubernetes counts a broker as available as soon as it listens. If the next machine were drained then, partitions with
 replicas on both would have too few in sync. A follower can also fall behind while its pod stays ready. So each

@@ -1,4 +1,4 @@
-"""Finds the nodes whose machines may be drained, and pauses a rolling restart for them."""
+"""Finds the Kafka nodes on Kubernetes nodes that are possibly being drained, and pauses a rolling restart for them."""
 
 from __future__ import annotations
 

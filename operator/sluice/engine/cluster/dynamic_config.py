@@ -1,4 +1,4 @@
-"""Dynamic configuration of a cluster, the default of all its brokers: changed while they run."""
+"""Applies the dynamic settings that are the defaults of all brokers, which Kafka changes without a restart."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A cluster's PodDisruptionBudget as the lock between evictions and what the operator itself does to nodes.
+"""Uses the PodDisruptionBudget as a lock, so that no pod is evicted while the operator itself stops a node.
 
 While the budget allows an eviction, anything that was read may be out of date already. So the operator closes it and
 reads the pods again, before it takes a node down or allows other evictions.

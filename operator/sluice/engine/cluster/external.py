@@ -1,4 +1,4 @@
-"""Clusters that Sluice doesn't run: their status says whether Kafka answers, which cluster it is, and what works."""
+"""Reconciles external clusters, whose status reports Kafka's reachability, its cluster id and the usable features."""
 
 from __future__ import annotations
 

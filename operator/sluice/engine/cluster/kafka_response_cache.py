@@ -1,4 +1,4 @@
-"""Kafka's large answers, read once in a cluster's reconciliation and shared by its steps."""
+"""Caches Kafka's large responses, so that the steps of a cluster's reconciliation request each only once."""
 
 from __future__ import annotations
 

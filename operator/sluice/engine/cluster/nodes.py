@@ -1,4 +1,4 @@
-"""Everything that a cluster's nodes are made of, except the restart of nodes that run."""
+"""Applies the Services, volumes and files of a cluster's nodes, and builds their StatefulSets. It restarts no node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Observation of a cluster's nodes, once everything that they need around them is as the spec asks.
+"""Applies the objects that a cluster's nodes depend on, and then observes the nodes.
 
 Later steps rely on this one: identity, keys, Services, volumes and files exist before a node that needs them.
 """

@@ -1,4 +1,4 @@
-"""Reports pinned nodes, which run, but wouldn't come back with their data from a restart or an eviction."""
+"""Reports *pinned* nodes, which are running, but wouldn't return with their data after a restart or an eviction."""
 
 from __future__ import annotations
 

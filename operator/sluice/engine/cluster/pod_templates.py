@@ -1,4 +1,4 @@
-"""Checks of users' pod templates: by the API server before anything is created, and for objects that they lack.
+"""Validates users' pod templates with a dry run, and finds the objects that they refer to but that don't exist.
 
 A node that needs a missing object isn't restarted.
 

@@ -1,4 +1,4 @@
-"""The problems of a cluster that delay its restore or its switchover. Every other problem delays neither."""
+"""Finds those problems of a cluster that have to delay its restore or its switchover. Other problems don't."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Annotations that asked for something once, on a MessagingCluster that was restored or applied again.
+"""Keeps old request annotations from taking effect again on a MessagingCluster that was restored or reapplied.
 
 An annotation stays after its request is done, and only the status records that. Backups and Git have the annotation
 without the status. Last year's request to finalize would then rule out the way back from this week's upgrade.

@@ -1,4 +1,4 @@
-"""Stray folders on brokers' disks: ask each supervisor for them, have those deleted that may go, report the rest."""
+"""Lists each broker's stray folders through its supervisor, deletes those that may be deleted, and reports the rest."""
 
 from __future__ import annotations
 

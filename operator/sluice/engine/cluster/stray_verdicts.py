@@ -1,4 +1,8 @@
-"""Asks Kafka for what decides on stray folders: their topics, their retention, and each folder's last batch."""
+"""Queries Kafka for the facts that decide whether a stray folder may be deleted.
+
+These facts are the folder's topic, the topic's retention, and whether the live partition contains the folder's last
+batch.
+"""
 
 from __future__ import annotations
 

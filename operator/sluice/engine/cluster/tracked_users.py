@@ -1,4 +1,4 @@
-"""An external cluster outlasts the Users that Argo CD deletes together with it, so that their access can be ended.
+"""Delays an external cluster's deletion until the Users that Argo CD deletes with it have lost their access.
 
 Argo CD deletes all objects of an Application at the same time, and the Kafka cluster keeps running. Without the
 MessagingCluster, Sluice couldn't connect to it.

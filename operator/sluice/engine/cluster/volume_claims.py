@@ -70,6 +70,7 @@ async def _ensure_claim(
     objects.refuse_foreign(body)
     retired = labels.RETIRED_ANNOTATION in (body["metadata"].get("annotations") or {})
     unused = retired or not identity.bootstrapped
+    # Kubernetes doesn't allow changing a claim's StorageClass, so the claim has to be created again.
     if unused and volumes.waits_for_another_class(body, node.pool.storage.storage_class_name):
         await objects.delete(body)  # the next reconciliation creates it again
         return False

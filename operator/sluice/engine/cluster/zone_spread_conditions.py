@@ -1,4 +1,4 @@
-"""The conditions QuorumSpread and PartitionsSpread, which a cluster has while one zone or machine could stop it."""
+"""Reports ``QuorumSpread`` and ``PartitionsSpread`` while losing one zone or Kubernetes node could stop a cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An erasure in the archives of its Kafka: search them, hide the key, and follow the destruction of its records."""
+"""Carries out an erasure in the cluster's archives: search them, hide the key, and wait until its records are gone."""
 
 from __future__ import annotations
 

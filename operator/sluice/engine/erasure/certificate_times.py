@@ -1,4 +1,4 @@
-"""The times of all Erasures' certificates, so that one reading of a cluster's audit log serves them all."""
+"""Caches when each Erasure's certificate was written, so that a cluster's audit log is read only once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Recognizes the repetition of an Erasure whose key remained in a standby when that cluster opened."""
+"""Stops reporting an erased key that remained in an opened standby, once an Erasure has erased it there too."""
 
 from __future__ import annotations
 

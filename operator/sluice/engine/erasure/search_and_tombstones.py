@@ -1,4 +1,4 @@
-"""The records of an erasure's topic: searched for a key piece by piece, and given tombstones.
+"""Searches an erasure's topic for the key, a part at a time, and writes the key's tombstones.
 
 Batches are read as they are on disk, so records of aborted transactions count as all others do. A search may take
 several reconciliations. Its progress is in memory only: another process begins it again.

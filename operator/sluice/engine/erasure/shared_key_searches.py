@@ -1,4 +1,4 @@
-"""The unfinished searches of all Erasures, so that one reading of a replica serves all that wait for it.
+"""Tracks the unfinished searches of all Erasures, so that one read of a replica can advance several searches.
 
 A search is only ever given batches that were fetched from its own replica, after it began, and without a gap from its
 own position on. So it proves the same as if it had read them itself.

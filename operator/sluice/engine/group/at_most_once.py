@@ -1,4 +1,4 @@
-"""Finds the partitions in which a group whose offsets have vanished has to go to the end."""
+"""Finds the ``AtMostOnce`` partitions in which a group that has lost its offsets must continue at the end."""
 
 from __future__ import annotations
 

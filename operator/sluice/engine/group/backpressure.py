@@ -1,4 +1,7 @@
-"""The step that decides how far a group slows its producers. It writes only the group's status; Users follow that."""
+"""The step that decides how much to slow down the producers of a group's topics.
+
+It only writes the limits to the ConsumerGroup's status, from which the User reconciler derives the quotas.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The step that records a group's origin, and deletes the group with its object where that is asked for."""
+"""The step that records whether a group was created or adopted, and deletes it with its object if the spec says so."""
 
 from __future__ import annotations
 

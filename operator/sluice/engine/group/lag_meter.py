@@ -1,4 +1,7 @@
-"""Measures the lag of a cluster's groups: one Fetch a broker, and more only for offsets whose age is unknown."""
+"""Measures the lag of a cluster's groups, with one Fetch request for each broker.
+
+Further requests are sent only for offsets whose age is unknown.
+"""
 
 from __future__ import annotations
 

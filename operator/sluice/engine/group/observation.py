@@ -1,4 +1,4 @@
-"""One scan of a cluster's groups: reads committed offsets, has start positions committed, and measures lag."""
+"""Scans a cluster's consumer groups: reads their committed offsets, commits start positions, and measures lag."""
 
 from __future__ import annotations
 

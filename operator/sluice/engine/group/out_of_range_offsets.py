@@ -184,6 +184,7 @@ def _may_move_offsets(scan: GroupScan, observed: ObservedGroup) -> bool:
     spec = observed.group.spec
     if scan.read_only or spec.is_share or spec.start_position.from_ is StartFrom.CLIENT:
         return False
+    # Kafka lets a client outside of a group change the group's offsets only while the group has no members.
     return observed.membership is not None and observed.membership.empty
 
 

@@ -1,4 +1,7 @@
-"""A renamed ConsumerGroup: its successor takes over the status, which has its limits and the topics it has started."""
+"""Passes the status of a renamed ConsumerGroup to the new object.
+
+The status contains the group's backpressure limits, and the topics in which the group has already started.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Topics and members of a cluster's groups. They seldom change, so regular scans take turns in reading them."""
+"""Caches the topics and members of a cluster's groups. They seldom change, so each scan refreshes only a part."""
 
 from __future__ import annotations
 

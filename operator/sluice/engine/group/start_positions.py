@@ -1,4 +1,4 @@
-"""Commits where groups start, before their first members connect."""
+"""Commits the start positions of consumer groups before their first members connect."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decides when a group's scan commits the first waiting dead letters for the archive."""
+"""Decides when to commit the offsets of the first waiting dead letters, so that the archive contains them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The probe: a record is written through every broker all the time, read back and committed, and the time measured."""
+"""The probe, which continuously times writing a record, reading it back and committing an offset on every broker."""
 
 from __future__ import annotations
 

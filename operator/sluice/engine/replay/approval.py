@@ -1,4 +1,4 @@
-"""Between a replay's plan and its first effect: the plan is audited, and has the approvals that policies ask for."""
+"""Writes a replay's plan to the audit log and checks its approvals, before the replay changes anything."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A replay's Archive: the topics that it reads there, who may read them, and its workers' grant.
+"""Opens the Archive that a replay reads from: finds the topics, checks who may read them, and gives workers access.
 
 Functions that open the archive raise `ArchiveError`.
 """

@@ -1,4 +1,4 @@
-"""The clusters of a replay, one or two, and its workers as `sluice.engine.workers` needs them described."""
+"""Connects to a replay's source and target cluster, and describes its workers for `sluice.engine.workers`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The transaction markers after chosen dead letters. Nobody can choose them, so they are given up with the records."""
+"""Finds the transaction markers that follow dismissed dead letters.
+
+Users can't select markers, so a dismissal gives them up together with the records.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Replays that have begun: what their workers need, how far they have come, and whether that is the end."""
+"""The steps of a running replay: prepare its workers, read their progress, and notice when they have finished."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A Kafka cluster that was emptied for another restore or standby, but still has the record of the earlier one."""
+"""Recognizes a Kafka cluster that was emptied for a new restore or standby, but still stores the earlier result."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Before a restore writes: whether this Kafka may be restored into, the plan, its confirmation and approvals."""
+"""The steps before a restore writes: check that the cluster is unused, plan, and check confirmation and approvals."""
 
 from __future__ import annotations
 

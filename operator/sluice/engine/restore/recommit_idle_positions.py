@@ -1,4 +1,4 @@
-"""Commits those positions of a restore again that no worker commits, since Kafka would let them expire."""
+"""Commits a restore's positions again while no worker commits them, because Kafka would let them expire."""
 
 from __future__ import annotations
 

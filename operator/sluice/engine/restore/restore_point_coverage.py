@@ -1,4 +1,7 @@
-"""Reads from the catalog what an archive has of a restore point: its holes, its bytes, and what came later."""
+"""Reads from the catalog how much of a restore point an archive contains.
+
+The result includes the missing offsets (*holes*), the size in bytes, and the offsets that were archived later.
+"""
 
 from __future__ import annotations
 

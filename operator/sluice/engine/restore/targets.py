@@ -1,4 +1,4 @@
-"""The topics of a restore in the new Kafka: checked, created to keep everything, and at last given their settings."""
+"""Checks and creates a restore's topics with settings that keep all records, and applies their own settings last."""
 
 from __future__ import annotations
 

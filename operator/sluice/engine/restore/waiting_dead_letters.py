@@ -1,4 +1,4 @@
-"""Carries the dead letters that no longer wait into the ledger entries of a restored or promoted cluster."""
+"""Records in the ledger of a restored or promoted cluster which dead letters were already handled."""
 
 from __future__ import annotations
 

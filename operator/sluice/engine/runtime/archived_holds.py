@@ -1,4 +1,4 @@
-"""Holds on topics in an archive. They count by name, since the archive also has topics that Kafka no longer has."""
+"""Finds the holds on archived topics. They match by name, because an archive also contains deleted topics."""
 
 from __future__ import annotations
 

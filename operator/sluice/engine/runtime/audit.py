@@ -1,4 +1,4 @@
-"""The one way into the audit log. A subject builds its entries, and `Context.audit` writes them."""
+"""The service through which all reconcilers write to the audit log. They build entries for `Context.audit`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Status: conditions built by one rule, and written only when something has changed."""
+"""Builds status conditions in the same way for all kinds, and writes a status only if it has changed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Questions that a command asks in an annotation of a MessagingCluster, and their answers in a ConfigMap."""
+"""Answers a command's request in a ConfigMap. The command sends the request as an annotation of a MessagingCluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The progress of the replays in a ledger. Plans of new replays and a group's count of dead letters both rest on it."""
+"""Reads how far the replays in a ledger have copied, to plan new replays and to count waiting dead letters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The registry of Kafka clusters: from a reference in a spec to one shared admin client a cluster."""
+"""Resolves a spec's cluster reference to an admin client, of which all reconcilers share one for each cluster."""
 
 from __future__ import annotations
 

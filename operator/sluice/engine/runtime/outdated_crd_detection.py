@@ -1,4 +1,4 @@
-"""Whether the API server stores all that this release writes, or drops some since its CRDs are an earlier release's."""
+"""Detects CRDs from an earlier release, with which the API server would drop fields that this release writes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The keyed queue's pure core: what is due, which lane may run, when a failed key is tried again. No clock, no I/O.
+"""The work queue, which decides which objects are due and when a failed one is retried. It uses no clock or I/O.
 
 Level-based: a key says "reconcile this object", so any number of events are one entry. Keys are grouped in lanes,
 usually one per kind and cluster. A lane's due keys are handed out as a batch, lanes take turns, and neither a lane nor

@@ -1,4 +1,4 @@
-"""The replays that write to a Kafka, and the groups that read there, in all of its MessagingClusters."""
+"""Finds the replays and ConsumerGroups of one Kafka cluster, across all MessagingClusters that refer to it."""
 
 from __future__ import annotations
 

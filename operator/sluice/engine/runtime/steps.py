@@ -1,4 +1,4 @@
-"""A reconciler as a list of steps, which the due objects of one lane pass together so that they can share requests.
+"""Runs a reconciler as a list of steps. The due objects of a lane run each step together, to share requests.
 
 There are two sorts of steps:
 

@@ -1,4 +1,4 @@
-"""Topics' policies and declarations, in all MessagingClusters for one Kafka: each team may have its own.
+"""Finds a topic's policies across all MessagingClusters for one Kafka cluster, since each team may have its own.
 
 Whoever reads or repeats records asks `find_policies`, or one of the functions that are built on it.
 """

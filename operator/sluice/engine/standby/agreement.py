@@ -1,4 +1,4 @@
-"""A standby's entries in the agreement: joining it, taking over, and leaving it."""
+"""Writes a standby's entries in the handover agreement, when the standby joins, takes over or leaves."""
 
 from __future__ import annotations
 

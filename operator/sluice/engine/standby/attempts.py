@@ -1,4 +1,4 @@
-"""Steps that must not keep a standby from opening, however they fail and however long they would take."""
+"""Runs a step with a time limit and returns its failure as a value, so that it can't keep a standby from opening."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The reasons against a promotion, which the status reports before anybody requests one."""
+"""Collects the problems that would block a promotion, which the status reports before anybody requests one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The progress of the long reads that come before a standby deletes a copy. An operator that loses it reads again."""
+"""Stores the progress of the long checks that a standby makes before it deletes its copy of a topic.
+
+The progress is only in memory, so a restarted operator reads the archive again.
+"""
 
 from __future__ import annotations
 

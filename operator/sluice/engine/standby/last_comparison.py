@@ -1,4 +1,4 @@
-"""Compares a standby whose workers have stopped for good with its archive, and sets its groups a last time."""
+"""Compares a standby with its archive after its workers' final stop, and sets the groups' offsets a last time."""
 
 from __future__ import annotations
 

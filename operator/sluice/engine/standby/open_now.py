@@ -1,4 +1,4 @@
-"""A failover with the confirmation ``openNow``, until its workers have had their minute.
+"""The steps of a failover with the confirmation ``openNow``, until its workers have had a last minute to copy.
 
 After the approval, the standby no longer follows in the usual way, because that may replace a running worker with one
 that can't start, or delete a topic that no worker can fill again.

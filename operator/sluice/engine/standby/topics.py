@@ -1,4 +1,4 @@
-"""Keeps a standby's topics like those of the newest restore point.
+"""Creates, changes and deletes a standby's topics, so that they match the newest restore point.
 
 The operator may die after any write. A topic is removed from the record only after it was deleted, and it is added to
 the record only after its start positions were committed. Workers get only the topics that are in the record.

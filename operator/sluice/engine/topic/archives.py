@@ -1,4 +1,4 @@
-"""Tells a Topic that an Archive leaves it out because of its class's ``atMost``, or has its previous records."""
+"""Reports on a Topic that an Archive omits it because of ``atMost``, or contains a recreated topic's old records."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Creation of topics, in a way that Sluice knows them as its own even if the answer gets lost or the operator dies."""
+"""Creates topics so that Sluice recognizes them as its own, even if the response is lost or the operator crashes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Deletion of Topics: the Kafka topic is deleted too, or left to a DeletedTopic for its window or minimum retention.
+"""Finalizes deleted Topics: deletes the topic in Kafka, or creates a DeletedTopic that deletes it later.
+
+A DeletedTopic is needed for a deletion window or a minimum retention.
 
 Mostly a DeletedTopic takes no request to Kafka: a namespace can go while Kafka is away, and the window begins later.
 """
@@ -193,6 +195,8 @@ async def _delete_in_kafka(
         name = kafka_name(topic)
         ids[name] = described[name].id
         logger.warning("%s: topic %s (id %s) is deleted: deletionPolicy is Delete", topic.key, name, ids[name])
+    # Kafka gives a topic that is created again a new id. Deleting by id therefore spares a topic that somebody has
+    # created under the same name since the checks.
     return _errors_by_key(topics, await admin.delete_topics(ids))
 
 
@@ -242,6 +246,8 @@ async def _find_used_topics(
         for topic in late
         for partition in described[kafka_name(topic)].partitions
     }
+    # Kafka doesn't report when a topic was last written to. Its lookup by time returns the first offset that is dated
+    # at or after the deadline, so any result means that the topic may still be in use.
     list_offsets = partial(admin.each_offset, topics=described)
     read_at = partial(admin.read_at, topics=described)
     lookups = group_answers_by_topic(await look_up_times(list_offsets, times, read_at))

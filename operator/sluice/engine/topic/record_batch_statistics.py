@@ -1,4 +1,4 @@
-"""Counts of what fetched batches hold: writers, the partitions of their keys, and schema ids. It loads numpy."""
+"""Counts the producers, the keys' partitions and the schema ids in fetched batches. This module imports numpy."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Topics with a retention class, as if their specs had its settings."""
+"""Adds the settings of a Topic's retention class to its spec, for the steps that follow."""
 
 from __future__ import annotations
 

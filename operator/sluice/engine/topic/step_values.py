@@ -1,4 +1,4 @@
-"""A scan of Topics: what the steps of their reconciler pass on to each other."""
+"""The values that the steps of the Topic reconciler pass on to each other."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether an external Kafka allows everybody where there are no ACLs, found out before Sluice creates ACLs there."""
+"""Checks whether new ACLs would lock clients out of an external cluster that allows access where no ACL exists."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Opens a User's open listeners after its ACLs are complete, and closes listeners that may not act as a principal."""
+"""Writes and removes the marker ACLs (*marks*) that let an open listener act as a User.
+
+A mark is written only after the User's ACLs are complete, and is removed when the listener may no longer act as that
+principal.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The cluster's side of its open listeners: closes those whose User is missing or unfit, and reports their use."""
+"""Closes a cluster's open listeners if their User is missing or unsuitable, and reports their use in its status."""
 
 from __future__ import annotations
 

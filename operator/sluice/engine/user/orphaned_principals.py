@@ -1,4 +1,6 @@
-"""Access that has outlived its User, in clusters that Sluice runs: Kafka or the cluster was away at the deletion.
+"""Removes or reports principals whose User no longer exists, in the clusters that Sluice runs.
+
+A principal is left behind if Kafka or the MessagingCluster was unavailable when its User was deleted.
 
 A User that is merely missing may be applied again in a moment, or be newer than a backup of Kubernetes. So passwords
 and certificates end only if the Secret records a deletion. Other principals are only reported.

@@ -1,4 +1,4 @@
-"""The operator's memory of unused periods, which is more recent than their records in a status."""
+"""Remembers how long previous logins and open listeners have been unused. This is more recent than the status."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads the password that a User brings, and remembers revoked passwords. Nothing here writes a Secret.
+"""Reads a password from the user's own Secret, and remembers revoked passwords. Nothing here writes a Secret.
 
 Sluice watches only its own Secrets, so it reconciles such a User every `REREAD_SECONDS`.
 """

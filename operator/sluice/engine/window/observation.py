@@ -1,4 +1,4 @@
-"""The state in Kafka of the topics in a cluster's windows, requested for all topics at once."""
+"""Reads from Kafka the state of all topics that are in a deletion window, with shared requests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The steps of one deletion window. Each change is in the status before it is in Kafka, so the operator may die."""
+"""The steps of one deletion window.
+
+Each change is recorded in the status before it is made in Kafka, so that the operator can crash at any time.
+"""
 
 from __future__ import annotations
 
@@ -332,6 +335,7 @@ class WindowSteps:
         if self._find_restoring_topic() is not None or self._find_hold() is not None:
             return Outcome(0.0)  # a restore or a hold has come during this scan
         logger.warning("%s: topic %s (id %s) is deleted: its deletion window is over", window.key, name, topic_id)
+        # Kafka gives a topic that is created again a new id, so deleting by id spares a newer topic of this name.
         error = (await self._admin.delete_topics({name: topic_id})).get(name)
         if error is not None:
             raise error

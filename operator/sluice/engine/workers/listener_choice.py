@@ -1,4 +1,4 @@
-"""Routes of workers to their clusters: the listener, and the kind of credentials that they get there."""
+"""Chooses the listener and the kind of credentials with which workers connect to each of their clusters."""
 
 from __future__ import annotations
 

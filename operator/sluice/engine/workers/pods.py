@@ -1,4 +1,4 @@
-"""The pods of running workers, where their Kubernetes Job doesn't help: lost machines, sidecars, pods that don't start.
+"""Handles what a Job doesn't handle for workers' pods: lost Kubernetes nodes, sidecars, and pods that don't start.
 
 A machine that dies and a Kafka that is unreachable use up no retries, and workers start again as soon as they can.
 """

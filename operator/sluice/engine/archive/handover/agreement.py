@@ -1,4 +1,4 @@
-"""One reconciliation's view of the agreement in the bucket, and of the ACLs and the status that follow from it."""
+"""Reads and writes the handover agreement for a primary, and applies the ACLs and the status that follow from it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The ends of a primary's logs, and the offsets of its groups."""
+"""Reads the end offsets of a primary's partitions, and the committed offsets of its consumer groups."""
 
 from __future__ import annotations
 

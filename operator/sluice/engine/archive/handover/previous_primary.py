@@ -1,4 +1,4 @@
-"""A cluster that a standby has replaced: it remains closed, and reports the offsets that only it has."""
+"""Keeps a previous primary closed to clients, and reports the offsets that the new primary didn't copy."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reaches the agreement of an archive whose commits or amendments can't be read, and on which it doesn't depend."""
+"""Opens the handover agreement when the archive's commits or amendments are unreadable, as it needs neither."""
 
 from __future__ import annotations
 

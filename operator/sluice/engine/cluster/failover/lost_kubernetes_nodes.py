@@ -1,4 +1,6 @@
-"""Recovery of nodes whose machine is lost: their pods are deleted, and volumes whose data other brokers have.
+"""Recovers Kafka nodes whose Kubernetes node is lost.
+
+Their pods are deleted, and their volumes are replaced if other brokers contain the data.
 
 No pod is forced off a machine that might still run it. A volume is replaced by deleting its claim once its node has no
 machine any more; the rest is the same as if a user had deleted the claim.

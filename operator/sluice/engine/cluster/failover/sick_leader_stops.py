@@ -1,4 +1,4 @@
-"""Stops a sick leader without being asked, keeps it stopped after a relapse, and starts it again.
+"""Stops a sick leader automatically, keeps it stopped if it becomes sick again, and starts it again later.
 
 A broker is kept stopped while its StatefulSet is scaled to 0 *and* the status records that. Every release of Sluice
 scales up a StatefulSet without such a record, so a lost status or an earlier release starts the broker.

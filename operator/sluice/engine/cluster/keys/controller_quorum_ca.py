@@ -1,4 +1,4 @@
-"""The CA of connections to the controllers. Kafka reads these files only when it starts, so they live long.
+"""The quorum's CA and certificates, which are valid for a long time because Kafka reads them only at startup.
 
 Nodes trust the CA, its successor and its predecessor. So one restart of each node replaces the CA.
 """

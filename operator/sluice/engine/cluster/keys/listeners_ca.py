@@ -1,4 +1,4 @@
-"""The CA that signs brokers' certificates now, and its handover to the one that is wanted."""
+"""The listeners' CA, which signs the brokers' certificates, and the steps that replace it with a new CA."""
 
 from __future__ import annotations
 

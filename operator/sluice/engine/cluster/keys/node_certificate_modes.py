@@ -1,4 +1,4 @@
-"""The keys of a cluster's nodes, in one of three ways.
+"""Chooses how a cluster's nodes get their certificates and private keys. There are three modes.
 
 - Without ``spec.keys``, a node has one certificate for listeners and quorum, and reads it when it starts.
 - The first ``spec.keys`` is an upgrade. Until no broker can be rolled back, that certificate stays, brokers get copies

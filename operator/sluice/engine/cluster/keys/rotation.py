@@ -1,4 +1,6 @@
-"""Rotation of the keys of a cluster whose brokers reload them: Secrets are written, loaded and audited.
+"""Rotates the certificates and CAs of a cluster whose brokers reload them without a restart.
+
+The rotation writes the Secrets, has the brokers load them, and records that in the audit log.
 
 Each write relies only on earlier writes, so the operator may be killed after any of them.
 """

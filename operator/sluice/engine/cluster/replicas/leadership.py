@@ -1,4 +1,4 @@
-"""Leaderships go back to the brokers that should have them, once those that were away serve again."""
+"""Elects the preferred leaders again once the brokers that were down are serving clients."""
 
 from __future__ import annotations
 

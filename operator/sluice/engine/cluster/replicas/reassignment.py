@@ -1,4 +1,4 @@
-"""Replicas on the move: off brokers that are then removed, onto new ones, and more copies of internal topics."""
+"""Moves replicas off brokers that are being removed and onto new brokers, and adds replicas to internal topics."""
 
 from __future__ import annotations
 
@@ -575,6 +575,8 @@ class BrokerRemover:
             case RemovalStep.DELETE:
                 name = stateful_set["metadata"]["name"]
                 if labels.CONTROLLER in stateful_set["metadata"]["labels"]:
+                    # Kafka also keeps the registration of a removed controller, which would block later upgrades
+                    # (KAFKA-20295).
                     await self._admin.unregister_controller(broker)
                 # Retire the volume first: without its StatefulSet, an unmarked volume would bring the node back.
                 kept = await self._retire(cluster, broker, stateful_set)

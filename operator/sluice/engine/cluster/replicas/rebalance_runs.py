@@ -1,4 +1,4 @@
-"""The part of a requested rebalance that other moves don't have: its options, measurement, elections and result."""
+"""The steps that only a requested rebalance needs: read its options, measure traffic, elect leaders and report."""
 
 from __future__ import annotations
 

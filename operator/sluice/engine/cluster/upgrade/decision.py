@@ -1,4 +1,4 @@
-"""Observes nodes for the plan of upgrades, and gets from it the next step and what each node is to run now."""
+"""Collects the input of the upgrade decision, which returns the next step and the revision that each node must run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Restarts of nodes: what is observed of them, and the one step that the gate allows."""
+"""Observes the nodes for the restart gate, and carries out the one restart step that the gate allows."""
 
 from __future__ import annotations
 
@@ -211,6 +211,7 @@ async def delete_previous_pod(objects: ClusterObjects, name: str) -> None:
     """Delete the pod of the node with this name, if it isn't made from the node's template."""
     stateful_set = objects.get("StatefulSet", name)
     pod = objects.get("Pod", names.pod(name))
+    # The StatefulSet's update strategy is OnDelete, so Kubernetes applies a new template only when the pod is deleted.
     if stateful_set is not None and pod is not None and revision_of(pod) != revision_of(stateful_set):
         await objects.delete(pod)
 

@@ -1,4 +1,4 @@
-"""Live writers of a replay's target, observed before the replay begins. Replays and restores are no live writers."""
+"""Finds the active producers of a replay's target before the replay starts, ignoring replays and restores."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A topic in an archive, joined with its live log, which answers the questions that planning asks Kafka."""
+"""Presents an archived topic and its live log as one log, which planning can query as it queries Kafka."""
 
 from __future__ import annotations
 

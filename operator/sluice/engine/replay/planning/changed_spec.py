@@ -1,4 +1,4 @@
-"""Replays that wrote to the same topics before: each record comes once, though somebody has changed the spec.
+"""Compares a replay with earlier replays to the same topics, so that a changed spec copies no record twice.
 
 Planning only reads how far the other replays got (`subtract_earlier_copies`). Before the first effect, the workers of
 the same ReplayJob's earlier specs are fenced, which makes their positions final (`take_over_ranges`). Then the ledger

@@ -1,4 +1,4 @@
-"""The regions within which Topics now require a replay's records to stay."""
+"""Reads the regions to which the Topics' ``residency`` restricts a replay's records, and checks the replay."""
 
 from __future__ import annotations
 

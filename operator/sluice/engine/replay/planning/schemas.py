@@ -1,4 +1,4 @@
-"""The schemas that Topics have now for the values that a replay reads and writes."""
+"""Reads the Topics' current schemas for the values that a replay reads and writes."""
 
 from __future__ import annotations
 

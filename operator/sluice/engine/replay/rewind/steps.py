@@ -1,4 +1,4 @@
-"""Rewinds: the positions of a group are moved once, while it has no members, and may be put back.
+"""The steps of a Rewind, which changes a group's committed offsets once while it has no members, and of its undo.
 
 The order of writes is: plan in the ledger, snapshot, offset commit, end in the ledger. A mark in the committed offsets'
 metadata shows that the commit happened, so the next operator can continue after a crash at any step.
