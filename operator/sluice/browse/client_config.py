@@ -1,4 +1,4 @@
-"""librdkafka's configuration in JSON, as Users' Secrets and ``--config`` have it."""
+"""Parses librdkafka's configuration in JSON, from a User's Secret or from the file that ``--config`` specifies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The cluster and the topic that a person means by a name, or by a namespace alone."""
+"""Finds the cluster and the topic for a name that the user has typed, or for a namespace if there is no name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Lists and describes what a cluster has: Kafka's view for the person's Users, merged with the objects of Kubernetes.
+"""Lists and describes a cluster's topics and groups, by merging Kafka's responses with the Kubernetes objects.
+
+Kafka is queried with the credentials of the Users that the person may use.
 
 Without a session, or if Kafka doesn't answer, a result has the objects alone, and says so. ``kube`` and ``cluster`` are
 None if a file has the credentials.

@@ -1,4 +1,4 @@
-"""Asks Kafka for one view with as many Users as that takes, and explains what their permissions leave out."""
+"""Queries Kafka with the credentials of as many Users as a view needs, and notes what their ACLs leave out."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reading a Kubernetes object that the person may lack the permission for."""
+"""Reads a Kubernetes object, and raises the caller's own error if the user doesn't have the permission."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The one reader of committed records, for search, tail and the page: no markers, and no aborted records."""
+"""Reads committed records, without transaction markers and aborted records, for search, tail and the dashboard."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The way to a cluster's brokers: direct if there is one, otherwise by the API server's port-forward."""
+"""Chooses how to reach a cluster's brokers: directly if possible, otherwise through a port-forward."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A look at a topic's last records, which shows the form of its keys and where they are."""
+"""Samples a topic's last records, to find out the format of its keys and the partitions that they are in."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Judges the records of a search with the matchers of a replay's workers."""
+"""Decides which records match a search, with the same matching code as a replay's workers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The looks at a topic before and after a search: for the meaning of typed keys, and for an empty result."""
+"""Samples a topic before a search to interpret the keys that the user typed, and after it to explain the result."""
 
 from __future__ import annotations
 

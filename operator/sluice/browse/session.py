@@ -1,4 +1,4 @@
-"""A person's connection to one Kafka, with the credentials of one User."""
+"""A command's connection to one Kafka cluster with the credentials of one User, and the errors of browsing."""
 
 from __future__ import annotations
 

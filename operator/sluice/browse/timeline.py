@@ -1,4 +1,7 @@
-"""Reading a topic's timeline: lookups by time at the edges of buckets, checked against a few batches of records."""
+"""Reads a topic's timeline by looking up the offset at each boundary between the histogram's time buckets.
+
+The results of the lookups are checked against a few record batches.
+"""
 
 from __future__ import annotations
 

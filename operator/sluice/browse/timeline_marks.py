@@ -1,4 +1,4 @@
-"""Reading what is marked on a timeline: groups, ReplayJobs, the ledger and snapshots, as far as permissions allow."""
+"""Reads the groups, ReplayJobs, ledger entries and snapshots that a timeline marks, as far as permissions allow."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The sessions of a person's Users with one cluster. Each is opened when it is first needed."""
+"""A pool of Kafka sessions for one cluster, with a session for each User that the person may use.
+
+Each session is opened when it is first needed.
+"""
 
 from __future__ import annotations
 

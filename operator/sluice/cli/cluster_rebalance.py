@@ -1,4 +1,4 @@
-"""``sluice rebalance``: annotates a cluster with a new token, which counts once, or shows what that would do."""
+"""``sluice rebalance``: requests one rebalance by annotating the cluster with a new token, or shows a preview."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The text of ``sluice rebalance --dry-run``: each broker's load before and after, and the work in between."""
+"""The output of ``sluice rebalance --dry-run``: each broker's load before and after, and the moves that it takes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``sluice upgrade``: annotates a cluster with a request, which counts once."""
+"""``sluice upgrade``: annotates a cluster with a request, which the operator carries out once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Commands that containers run: the operator, the workers; and the version."""
+"""The commands that containers run, which start the operator and the workers, and the ``version`` command."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``group redrive``: work out the flags of ``replay create``, try them, and follow the Redrive."""
+"""``group redrive``: derives the flags of ``replay create``, makes a dry run, and then follows the Redrive."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``group rewind``: work out the flags of ``replay create``, try them, and follow the Rewind."""
+"""``group rewind``: derives the flags of ``replay create``, makes a dry run, and then follows the Rewind."""
 
 from __future__ import annotations
 

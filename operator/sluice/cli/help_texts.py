@@ -1,4 +1,4 @@
-"""The ends of the groups' help: everyday jobs that have no command of their own, because a manifest describes them."""
+"""The closing paragraphs of the command groups' help, which explain tasks that need a manifest, not a command."""
 
 from __future__ import annotations
 

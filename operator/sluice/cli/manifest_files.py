@@ -1,4 +1,4 @@
-"""Reads other people's manifests: YAML or JSON, from a file, a folder or standard input."""
+"""Reads the user's manifests, in YAML or JSON, from a file, a directory or standard input."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The cluster of a command that was given none: the only one that the namespace contains or uses."""
+"""Chooses the cluster for a command without a cluster argument, if the namespace contains or uses only one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""``revoke user`` for a User in its grace period: the request ends that period, and the deletion ends the access."""
+"""``revoke user`` for a deleted User that is still in its grace period.
+
+The request ends the grace period, and the deletion that follows removes the User's access.
+"""
 
 from __future__ import annotations
 

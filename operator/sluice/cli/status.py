@@ -1,4 +1,4 @@
-"""``sluice status``: each cluster, every object with its trouble, and the groups' lag. It changes nothing."""
+"""``sluice status``: prints each cluster, every object with its problems, and the groups' lag. It only reads."""
 
 from __future__ import annotations
 

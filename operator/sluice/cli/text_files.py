@@ -1,4 +1,4 @@
-"""Text as editors and shells save it."""
+"""Decodes text files in UTF-8, UTF-16 or UTF-32, with or without a byte-order mark."""
 
 from __future__ import annotations
 

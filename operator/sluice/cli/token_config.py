@@ -1,4 +1,4 @@
-"""Logins by token in a file with librdkafka's configuration."""
+"""Provides the OAuth tokens that a file with librdkafka's configuration asks for."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""``archive rotate``: a new root key in a Secret or in Vault, or new keys for leaked ones. No spec is changed."""
+"""``archive rotate``: replaces the root key in a Secret or in Vault, or replaces leaked encryption keys.
+
+The command doesn't change any spec.
+"""
 
 from __future__ import annotations
 

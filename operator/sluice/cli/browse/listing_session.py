@@ -1,4 +1,7 @@
-"""Runs a listing, once or with ``-w``: with a User's session if there is one, and otherwise on the objects alone."""
+"""Runs a listing command, once or repeatedly with ``-w``.
+
+The listing uses a User's Kafka session if one can be opened, and otherwise only the Kubernetes objects.
+"""
 
 from __future__ import annotations
 

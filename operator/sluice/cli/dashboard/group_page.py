@@ -1,4 +1,4 @@
-"""The data of a group's page: what ``group show`` has, with the group's object and its topics."""
+"""The data for the dashboard's page of a group: the result of ``group show``, the group's object and its topics."""
 
 from __future__ import annotations
 

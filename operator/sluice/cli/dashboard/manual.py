@@ -1,4 +1,4 @@
-"""The pages of the manual that help with trouble, and the advice in them for a condition's reason.
+"""The manual's troubleshooting pages for the dashboard, and the lookup of their advice by a condition's reason.
 
 The package has a generated copy of them: the page loads nothing from elsewhere, and they must be of this release.
 """

@@ -1,4 +1,7 @@
-"""The data of a record's page: what ``topic get`` shows, and the next record if the position has none."""
+"""The data for the dashboard's page of a record: the result of ``topic get``.
+
+If the offset contains no record, the data includes the position of the next record.
+"""
 
 from __future__ import annotations
 

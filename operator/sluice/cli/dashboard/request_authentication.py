@@ -1,4 +1,4 @@
-"""Guards of the dashboard's server: only its own page may use it, with the token of this start."""
+"""Restricts the dashboard's server to requests from its own page, with the token that was created at startup."""
 
 from __future__ import annotations
 

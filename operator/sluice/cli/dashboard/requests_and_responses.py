@@ -1,4 +1,7 @@
-"""Requests and answers of the dashboard's server: checked input, exact numbers, and errors with cause and remedy."""
+"""Validates the dashboard's requests, and encodes its responses and errors.
+
+Large integers remain exact in JavaScript, and each error states its cause and the solution.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One object of any kind with its troubles, conditions and Events, and the pages of the manual that they lead to."""
+"""The dashboard's routes for one object: its problems, conditions and Events, with the manual's advice on them."""
 
 from __future__ import annotations
 

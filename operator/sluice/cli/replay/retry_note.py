@@ -1,4 +1,4 @@
-"""The commands that stand for "delete this ReplayJob and apply it again" if the user has no manifest."""
+"""Prints the commands that retry a ReplayJob, for a user who has no manifest to delete and apply again."""
 
 from __future__ import annotations
 
