@@ -1,4 +1,4 @@
-"""All that opens an archive: its bucket, credentials and root key."""
+"""The values that are needed to open an archive: its bucket, the bucket's credentials and the root key."""
 
 from __future__ import annotations
 

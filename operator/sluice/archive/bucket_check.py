@@ -1,4 +1,7 @@
-"""The tests of a bucket: an archive can be written there, read as restores and replays do, and maintained."""
+"""Tests that a bucket supports the requests that write, read, lock and delete an archive's objects.
+
+The reading tests send the same kinds of requests as restores and replays.
+"""
 
 from __future__ import annotations
 

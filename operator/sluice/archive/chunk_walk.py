@@ -1,4 +1,4 @@
-"""The walk along an archive's commits that finds the chunks of chosen runs, in the order in which they are read."""
+"""Goes through an archive's commits to find the chunks of chosen offset ranges (*runs*), in reading order."""
 
 from __future__ import annotations
 

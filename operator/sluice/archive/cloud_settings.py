@@ -1,4 +1,4 @@
-"""The settings of obstore for an address: which keys of a Secret count, and what the environment may add."""
+"""Builds obstore's settings for a bucket from its address, the keys of a Secret and the environment."""
 
 from __future__ import annotations
 

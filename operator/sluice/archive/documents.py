@@ -1,4 +1,6 @@
-"""Commits and amendments as JSON: rows of numbers, which name topics, keys and packs by their index in a table.
+"""The JSON encoding of archive commits and amendments.
+
+Both consist of rows of numbers, which refer to topics, encryption keys and packs by their index in a table.
 
 The functions that decode raise Python's own errors for malformed input; call them within `sealing.parsing`.
 """

@@ -1,4 +1,4 @@
-"""Leaves records out of record batches: those of erased keys, and those behind a chunk's end."""
+"""Removes records from a chunk's batches if their key was erased, or if they are after the chunk's end offset."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Failures of an archive. Each message names the cause and the remedy."""
+"""The errors of reading and writing an archive. Each message states the cause and the solution."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Deletes what has expired.
+"""Deletes an archive's expired objects and encryption keys.
 
 Deleting is a generator that yields after each few requests, so that the operator can do it a piece at a time. What is
 deleted is gone, so after a restart it continues by itself; `expired_packs` notes the days whose packs stay.

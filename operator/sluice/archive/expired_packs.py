@@ -1,4 +1,4 @@
-"""Deletes the packs of expired days, except those with records of topics that stay.
+"""Deletes the packs of expired days, except packs that contain records of topics that are kept for longer.
 
 To find these, it has to read the day's commits. So it notes why each day's packs have stayed, and looks at a day again
 only when that has changed. A hold then costs one day's commits each day, however old it is.

@@ -1,4 +1,4 @@
-"""Finds the commits of a given age in an archive that a wrong clock has given commits in the future."""
+"""Finds archive commits by their age, even if a wrong clock has dated some commits in the future."""
 
 from __future__ import annotations
 

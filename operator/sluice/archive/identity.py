@@ -1,4 +1,4 @@
-"""``archive.json``, which says that a prefix has an archive, and in which format. It isn't secret."""
+"""The object ``archive.json``, which marks a prefix as an archive and specifies its format. It isn't secret."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""An archive's keys, in its bucket: ``keys/index/<n>`` has the index keys, ``keys/<month>/<n>`` those of topics' days.
+"""Reads and changes the keyrings, which store an archive's encryption keys in its bucket.
+
+``keys/index/<n>`` contains the index keys, and ``keys/<month>/<n>`` contains a key for each topic and day.
 
 A change reads a folder's highest keyring, *then* wraps a data key, and creates the next number. A month is named in
 the index before its first keyring. So once every folder's keyring is under a new version of the root key, no writer,

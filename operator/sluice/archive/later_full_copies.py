@@ -1,4 +1,4 @@
-"""Find the bases that were written after a restore point, but can still be used to restore it.
+"""Finds the full copies (*bases*) that were written after a restore point, but can still be used to restore it.
 
 A restore point needs records that were archived long before it, and those copies expire before the point does. For
 example, with ``keep: 30d``, a point from day 20 is valid until day 50, but a record that was archived on day 0 expires

@@ -1,4 +1,7 @@
-"""Extends the locks of amendments, and of commits with what they name, a few hundred objects at a time."""
+"""Extends the object locks of amendments, of archive commits, and of the objects that the commits refer to.
+
+Each call locks a few hundred objects.
+"""
 
 from __future__ import annotations
 

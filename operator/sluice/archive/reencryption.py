@@ -1,4 +1,6 @@
-"""Writes a topic's days again under new keys, without erased records, so that the old keys can be destroyed.
+"""Rewrites a topic's archived records under new encryption keys, so that the old keys can be destroyed.
+
+It works on one day at a time, and leaves out erased records.
 
 Only days before ``open_day`` are written: the writer may still use the keys of the others. Both tasks can be killed
 anywhere and run again.

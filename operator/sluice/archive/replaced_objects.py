@@ -1,4 +1,4 @@
-"""Cleans up after days were written again: shortens the sum of the amendments, and deletes the replaced copies.
+"""Cleans up after archived records were re-encrypted: compacts the amendments, and deletes the replaced copies.
 
 Both are generators that yield after a few requests, so that the operator can do them a piece at a time. They can be
 killed anywhere. A copy is deleted only once its key has left the keyrings. That spares what a hold keeps, and what a

@@ -1,4 +1,7 @@
-"""Listings: the chunks that replace those of a key, by commit, in pages."""
+"""Writes and reads *listings*, which list the chunks that replace the chunks of an old encryption key.
+
+A listing is ordered by archive commit, and divided into pages.
+"""
 
 from __future__ import annotations
 

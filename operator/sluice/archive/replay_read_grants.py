@@ -1,4 +1,7 @@
-"""Grants: all that the workers of a replay get of an archive, for the next part of their ranges."""
+"""*Grants*: the signed URLs and encryption keys with which a replay's workers read an archive.
+
+A grant covers the next part of the workers' ranges, and is the only access to the archive that they get.
+"""
 
 from __future__ import annotations
 

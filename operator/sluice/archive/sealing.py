@@ -1,4 +1,7 @@
-"""Objects other than packs: JSON, compressed, and encrypted under an index key."""
+"""Stores and reads *sealed* objects, which are JSON that is compressed and then encrypted with an index key.
+
+Packs aren't stored in this way.
+"""
 
 from __future__ import annotations
 

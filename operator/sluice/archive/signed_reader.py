@@ -1,4 +1,7 @@
-"""Reads parts of packs by signed URLs. No message has a URL's query, which is its signature."""
+"""Reads byte ranges of packs through signed URLs.
+
+Error messages leave out a URL's query string, because it contains the signature.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads many chunks as they were stored: neighbours in one request, and several requests ahead."""
+"""Reads many chunks as they were stored, with one request for adjacent chunks and several requests in advance."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Facts of the audit log: its kinds of entries, and the JSON of each."""
+"""The kinds of entries in the audit log, and their JSON encoding."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A replay's positions as the operator sees them: committed before the first worker starts, and read as progress."""
+"""The operator's access to a replay's positions: it commits them before workers start, and reads them as progress."""
 
 from __future__ import annotations
 

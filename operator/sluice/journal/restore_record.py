@@ -1,4 +1,4 @@
-"""The record of a Kafka's restore: its frozen plan and its stage, in a topic of that Kafka.
+"""Stores a restore's frozen plan and its stage in a topic of the restored Kafka cluster.
 
 So it lasts exactly as long as the restored records do, whatever becomes of Kubernetes.
 """

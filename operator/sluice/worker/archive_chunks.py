@@ -1,4 +1,7 @@
-"""Loading a grant's chunks ahead of a worker's reads: concurrently, neighbours together, and in bounded memory."""
+"""Loads an archive's chunks before a replay's worker reads them, concurrently and in bounded memory.
+
+Adjacent chunks are loaded with one request.
+"""
 
 from __future__ import annotations
 

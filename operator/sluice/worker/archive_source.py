@@ -1,4 +1,4 @@
-"""An archive as the `BatchSource` of a replay's worker, and the passage from it into the live log."""
+"""The `BatchSource` that reads a replay's records from an archive, and continues in Kafka where the archive ends."""
 
 from __future__ import annotations
 

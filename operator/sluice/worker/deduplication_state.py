@@ -1,4 +1,4 @@
-"""A worker's knowledge of its partitions' keys and of the target, read once and kept across sessions."""
+"""The keys that a worker has seen in its partitions and in the target. They are read once, and kept across sessions."""
 
 from __future__ import annotations
 

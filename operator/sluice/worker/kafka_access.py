@@ -1,4 +1,4 @@
-"""A worker's way into a Kafka cluster: the part that its assignment names, and the part in mounted files."""
+"""Builds a worker's connection settings for a Kafka cluster, from its assignment and from mounted credentials."""
 
 from __future__ import annotations
 

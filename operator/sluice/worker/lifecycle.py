@@ -1,4 +1,4 @@
-"""The life of any worker's process: its retries, its stop after a signal, and its termination message."""
+"""The lifecycle that all worker processes share: retries, stopping on a signal, and the termination message."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The worker process: one shard of a replay, session after session, until it is done or can't be.
+"""The process of a worker, which copies one shard of a replay in repeated sessions until it is done or fails.
 
 It needs Kafka and two folders of files, and no permission in Kubernetes. The last line on stdout, also written to the
 container's termination log, is JSON: ``{"result": "done", "records": …, "bytes": …,

@@ -1,4 +1,4 @@
-"""Reading ahead: batches of the source pass the selection into the partitions' queues, as far as the buffer allows."""
+"""Reads batches from the source in advance, and queues the selected records by partition while the buffer has room."""
 
 from __future__ import annotations
 

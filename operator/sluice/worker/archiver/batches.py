@@ -1,4 +1,4 @@
-"""Turns what a Fetch returns into the contents of chunks: committed batches, whole and checked."""
+"""Turns a Fetch response into the contents of chunks, which are complete and verified batches of committed records."""
 
 from __future__ import annotations
 

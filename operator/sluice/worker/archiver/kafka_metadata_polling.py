@@ -1,4 +1,4 @@
-"""The writer's regular look at Kafka: leaders, ends and settings of its topics, and what a restore point needs."""
+"""Polls Kafka for the archive writer: its topics' leaders, offsets and settings, and the data for a restore point."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The writer's process: session after session, until it is stopped, fenced or refused.
+"""The process of the archive writer, which runs sessions until it is stopped, fenced or refused.
 
 Its exit codes and its termination message are those of a replay's worker.
 """

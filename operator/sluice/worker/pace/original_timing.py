@@ -1,4 +1,4 @@
-"""Replay in the original rhythm: records are sent as far apart as their timestamps are."""
+"""Replays records with their original timing, so that they are sent as far apart as their timestamps are."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Limits that users set on a worker's writes: records and bytes a second, a rhythm, and reasons to pause.
+"""The limits that users set on a worker's writes: records and bytes a second, the original timing, and pauses.
 
 The limits are in a file that may change while the worker runs.
 """

@@ -1,4 +1,7 @@
-"""Reads the chunks that a walk finds: many packs at once, neighbours in one request, and in bounded memory."""
+"""Reads the chunks that a `ChunkWalk` finds, from many packs at the same time and in bounded memory.
+
+Adjacent chunks are read with one request.
+"""
 
 from __future__ import annotations
 

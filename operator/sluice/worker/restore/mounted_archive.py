@@ -1,4 +1,4 @@
-"""The archive of a restore's worker, and all that the worker keeps of it from one session to the next."""
+"""Opens the archive for a restore's worker from mounted files, and keeps its state from one session to the next."""
 
 from __future__ import annotations
 

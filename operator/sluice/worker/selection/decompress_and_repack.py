@@ -1,4 +1,4 @@
-"""Opening batches: their records are decompressed, selected, changed and repacked."""
+"""Decompresses batches, selects and changes their records, and packs the records into new batches."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keys as hashes, offsets as intervals: what a worker remembers of many records, in as little memory as that takes."""
+"""Compact tables for deduplication, which store keys as hashes and offsets as intervals to save memory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rules for single records and for dead letters, as in a worker's plan. Without any rules, whole batches are copied."""
+"""The rules in a worker's plan that apply to single records. Without any rules, whole batches are copied."""
 
 from __future__ import annotations
 

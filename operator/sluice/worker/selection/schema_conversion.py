@@ -1,4 +1,4 @@
-"""The last rules for records: translation of schema ids or migration of values, and then validation."""
+"""The last steps before records are written: translate their schema ids or migrate their values, then validate."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The walk along the commits that a standby's partitions haven't copied yet."""
+"""Goes through the archive commits that a standby's partitions haven't copied yet, and yields their chunks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds partitions of a standby that have lost records, after an aborted transaction has taken their offsets.
+"""Finds a standby's partitions that have lost records, even if an aborted transaction has reused their offsets.
 
 A worker notices lost records when a batch gets an offset that was already used. If the worker dies before it commits
 that finding, its aborted records fill the gap, and the next worker's batches get plausible offsets again.

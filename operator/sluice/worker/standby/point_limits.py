@@ -1,4 +1,4 @@
-"""Keeps the partitions with an application's state at the ends of the newest restore point.
+"""Keeps a standby from copying partitions with an application's state beyond the newest restore point.
 
 A commit's chunks reach beyond its restore point, so such a partition has two commits in its note: the last one that it
 has copied completely, and the last one whose restore points it has reached. It follows the commits like any other
