@@ -1,4 +1,4 @@
-"""Tasks that share an event loop: several at once, and long loops that give the others their turn."""
+"""Helpers for asyncio: run coroutines concurrently, and let other tasks run during a long loop."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The proxy that an environment names for an address.
+"""Chooses the HTTP proxy for a URL from the environment variables.
 
 ``HTTPS_PROXY`` and ``NO_PROXY`` of a pod are written for programs in Go, so they are read by Go's rules. Python's own
 rules know no ranges of addresses.

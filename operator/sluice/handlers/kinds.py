@@ -1,4 +1,4 @@
-"""The kopf handlers of all kinds: events go to the index and the queue, objects are judged before they are stored."""
+"""The kopf handlers that all kinds share, which pass watch events to the index and queue, and validate objects."""
 
 from __future__ import annotations
 

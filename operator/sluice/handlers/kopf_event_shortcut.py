@@ -1,4 +1,4 @@
-"""Passes events of watched objects on to the handlers, without what kopf does for handlers that keep a state.
+"""Delivers watch events directly to Sluice's handlers, and skips kopf's bookkeeping for stateful handlers.
 
 kopf would keep a memory of each object, look for what has changed and for a patch, and make three loggers and some
 twenty arguments for each event. Sluice's handlers take the event and ``memo``, and only pass it on.

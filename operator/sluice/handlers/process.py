@@ -1,4 +1,4 @@
-"""``sluice operator``: kopf in uvloop, with Sluice's handlers, log and exit code."""
+"""The process of ``sluice operator``, which runs kopf on uvloop with Sluice's handlers, logging and exit codes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A client for a controller's listener, which sends requests in the name of a dead node, or about it.
+"""A client for a controller's listener, which fences a dead broker or removes that broker's dynamic settings.
 
 `sluice.plan.cluster.failover.broker_fencing` explains the purpose. The supervisor in the broker's image sends the same
 requests (``broker_image/supervisor/fencing.go``, which also explains why this doesn't use UnregisterBroker).

@@ -1,4 +1,4 @@
-"""Checks that a Kafka supports what a feature needs, before anything is changed for that feature."""
+"""Checks that a Kafka cluster supports what a feature needs, before anything is changed for that feature."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""From a time to an offset: reads the records around the offset that Kafka's lookup has found.
+"""Converts a time to an offset, by reading the records around the offset that Kafka's lookup returns.
 
 The rule is in `sluice.plan.offset_at_time`.
 """

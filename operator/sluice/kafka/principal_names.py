@@ -1,4 +1,4 @@
-"""Names under which a cluster knows a client, by its connection settings.
+"""Derives from a client's connection settings the principal names that a Kafka cluster may give that client.
 
 Apart from the settings: replay workers have these too, and start faster without a library for certificates.
 """

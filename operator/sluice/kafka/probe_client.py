@@ -1,4 +1,4 @@
-"""Requests of the probe: a topic with placed partitions, one record written, committed and read back."""
+"""The probe's requests: create its topic with assigned replicas, write and read a record, and commit an offset."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads everything that a Kafka has and that objects can declare."""
+"""Reads everything in a Kafka cluster that Sluice's objects can declare, such as topics, quotas and groups."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The guard of clusters that Sluice only reads: every request of every client passes it.
+"""Blocks requests that would change a read-only cluster. Every client checks every request here.
 
 It knows the requests that change nothing, and refuses all others: a new kind of request is refused until it is listed.
 """

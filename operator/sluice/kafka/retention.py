@@ -1,4 +1,4 @@
-"""Reads how long a Kafka keeps records: the times of its brokers, and of each topic."""
+"""Reads how long a Kafka cluster keeps records: the brokers' delays in deleting them, and each topic's retention."""
 
 from __future__ import annotations
 

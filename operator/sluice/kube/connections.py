@@ -1,4 +1,7 @@
-"""Connections to the API server: kept between bursts of requests, opened one after the other, perhaps impersonating."""
+"""The HTTP connections to the API server, and the headers for impersonation.
+
+Connections are kept open between bursts of requests, and new connections are opened one after the other.
+"""
 
 from __future__ import annotations
 

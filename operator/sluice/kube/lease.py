@@ -1,4 +1,4 @@
-"""Leadership by a Lease: one replica acts, and knows when it no longer may.
+"""Leader election with a Lease, so that only one replica of the operator acts, and stops before its Lease ends.
 
 The method is client-go's: a candidate takes over when it hasn't seen the Lease change for its whole duration, by its
 own clock, so that clocks needn't agree; a leader stops acting when its last renewal is older than two thirds of the

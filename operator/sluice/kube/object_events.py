@@ -1,4 +1,4 @@
-"""Events about one object. Kubernetes tells only there why it refuses a pod, or can't mount a volume."""
+"""Reads one object's Events, because only there does Kubernetes report why it rejects a pod or can't mount a volume."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Creates and reads a cluster's keys and X.509 certificates. Keys are random, so this is an effect, not a decision."""
+"""Creates and reads a cluster's private keys and X.509 certificates. Keys are random, so this isn't in `plan`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Metadata and encodings that every builder uses."""
+"""Helpers that all builders of objects share: ``metadata``, ConfigMaps, Secrets and their base64 encoding."""
 
 from __future__ import annotations
 

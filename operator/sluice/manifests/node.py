@@ -1,4 +1,4 @@
-"""One Kafka node: what everything about it is derived from."""
+"""The description of one Kafka node, from which its names, labels and Kubernetes objects are derived."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pod settings that users set, whatever runs in the pod, and the objects that these settings need."""
+"""Applies a user's pod template to any of Sluice's pods, and lists the objects that the pod then depends on."""
 
 from __future__ import annotations
 

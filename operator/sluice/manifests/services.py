@@ -1,4 +1,4 @@
-"""Services of a cluster: names of its nodes, and listeners for clients inside and outside Kubernetes."""
+"""A cluster's Services, which give its nodes DNS names, and expose its listeners inside and outside Kubernetes."""
 
 from __future__ import annotations
 

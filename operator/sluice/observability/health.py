@@ -1,4 +1,4 @@
-"""HTTP for probes and Prometheus: ``/healthz``, ``/readyz``, ``/metrics``."""
+"""The HTTP server for Kubernetes' probes and for Prometheus: ``/healthz``, ``/readyz`` and ``/metrics``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pages of metrics and of Prometheus, fetched over HTTP."""
+"""Fetches metrics pages and the responses of Prometheus over HTTP."""
 
 from __future__ import annotations
 

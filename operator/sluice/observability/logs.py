@@ -1,4 +1,4 @@
-"""Structured logs: one JSON object a line, with what is being reconciled."""
+"""Structured logging, with one JSON object on each line that also identifies the current reconciliation."""
 
 from __future__ import annotations
 

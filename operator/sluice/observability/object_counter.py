@@ -1,4 +1,7 @@
-"""A counter of rare incidents, whose series go with their object but stay long enough for an alert to fire."""
+"""A Prometheus counter for rare incidents of an object.
+
+The series of a deleted object are removed, but only after a delay that lets an alert fire.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Traces as far as they need no OpenTelemetry, which is imported only once they are switched on.
+"""The part of tracing that doesn't need OpenTelemetry, which is imported only if tracing is enabled.
 
 A span is sent whole when its work is over, and its parent is a replay's root. So a killed process loses its own last
 spans, and leaves no other span without a parent.

@@ -1,4 +1,7 @@
-"""Values of an Avro schema that show a difference, in Avro's JSON encoding: a union's value names its branch."""
+"""Builds example values that show a difference between two Avro schemas.
+
+The examples use Avro's JSON encoding, in which a union's value includes the name of its branch.
+"""
 
 from __future__ import annotations
 

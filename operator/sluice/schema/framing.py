@@ -1,4 +1,6 @@
-"""The bytes by which a key or value names its schema, in Confluent's wire format, and other framings by name.
+"""The bytes (the *frame*) with which a key or value identifies its schema, in Confluent's wire format.
+
+Other framings are only recognized, so that a message can mention them.
 
 A frame is ``00`` and an id of four bytes, or ``01`` and a GUID of sixteen. For Protobuf the indexes of the message
 follow. It stands in a header, or else in front of the payload. `kafka/records/schema_id_framing.py` finds those of

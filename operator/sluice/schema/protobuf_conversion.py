@@ -1,4 +1,4 @@
-"""Protobuf's rules in a migration: fields go by their numbers, and the values of enums by their names."""
+"""Converts Protobuf messages in a migration, matching fields by their numbers and enum values by their names."""
 
 from __future__ import annotations
 

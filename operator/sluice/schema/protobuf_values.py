@@ -1,4 +1,4 @@
-"""Protobuf's messages as expressions see them, and back."""
+"""Converts Protobuf messages to the values that CEL expressions work with, and back."""
 
 from __future__ import annotations
 

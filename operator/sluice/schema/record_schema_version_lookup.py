@@ -1,4 +1,4 @@
-"""The version of a schema that wrote a value, by the value's frame. An unknown id is never guessed."""
+"""Finds the schema version that a value was written with, from the value's frame. It never guesses an unknown id."""
 
 from __future__ import annotations
 

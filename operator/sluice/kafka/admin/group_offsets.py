@@ -1,4 +1,4 @@
-"""Requests for the committed offsets of consumer groups, in the versions that say topics by name."""
+"""Builds the requests for consumer groups' committed offsets, in the versions that identify topics by name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One Fetch a broker that returns the ends of many partitions, and a few batches from one offset in each."""
+"""Samples many partitions with one Fetch request for each broker, which returns their ends and a few batches each."""
 
 from __future__ import annotations
 

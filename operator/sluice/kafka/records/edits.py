@@ -1,4 +1,4 @@
-"""Changes of the keys, values and frames of many records at once."""
+"""Changes the keys, values and schema framing of many records at the same time."""
 
 from __future__ import annotations
 

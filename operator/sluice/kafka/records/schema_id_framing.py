@@ -1,4 +1,7 @@
-"""The frames (`schema/framing.py`) of many records at once. A batch has few different ones."""
+"""Groups many records by the framing that identifies their schema (see `schema/framing.py`).
+
+A batch usually contains only a few different frames.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Zero-copy transfer from socket to socket: pipes take the kernel's pages over (splice(2)).
+"""Passes bytes from one socket to another through kernel pipes (splice(2)), without copying them.
 
 It works only without TLS. There, large records are copied at less than nine tenths of the broker's limit without it.
 """

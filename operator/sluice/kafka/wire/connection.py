@@ -1,4 +1,4 @@
-"""One connection to a broker: framed requests out, responses in order, record bytes never copied in between.
+"""One connection to a broker, which sends requests and returns the responses in order without copying records.
 
 Small requests use kafka-python's generated classes. Fetch and Produce go through ``send`` as raw parts, so that a batch
 travels from the socket it came from to the socket it leaves by in the same memory.

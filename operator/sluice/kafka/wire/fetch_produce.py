@@ -1,4 +1,4 @@
-"""Fetch and Produce by hand: the two messages whose record bytes must not be copied (KIP-482 encoding)."""
+"""Encodes and decodes Fetch and Produce (KIP-482) without kafka-python, so that record bytes aren't copied."""
 
 from __future__ import annotations
 

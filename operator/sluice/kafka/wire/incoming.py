@@ -1,4 +1,4 @@
-"""Reads responses from a socket, each into its own buffer, or in part into pipes."""
+"""Reads responses from a socket, each into its own buffer. Parts of a response can go into kernel pipes instead."""
 
 from __future__ import annotations
 

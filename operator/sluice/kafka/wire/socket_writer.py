@@ -1,4 +1,4 @@
-"""Writes to a socket: small parts together, large ones as they are, pipes without a copy."""
+"""Writes to a socket. Small buffers are joined, while large buffers and the contents of pipes aren't copied."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One cluster: whether it is well, who waits, what is full, and what its brokers do."""
+"""The Grafana dashboard for one cluster: its health, what is waiting or full, and the activity of its brokers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Replays: which wait and why, how far the others are, and how fast."""
+"""The Grafana dashboard for replays: which are waiting and why, and the progress and speed of the others."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Topics and groups of one cluster: who is behind, where, and what makes the load."""
+"""The Grafana dashboard for one cluster's topics and groups: which groups lag and where, and what causes the load."""
 
 from __future__ import annotations
 
