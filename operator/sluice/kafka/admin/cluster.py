@@ -164,7 +164,7 @@ class ClusterAdmin(RequestChannel):
         brokers = [broker.id for broker in (await self.describe_cluster()).active_brokers]
         decoding = asyncio.Lock()
         answers = await asyncio.gather(
-            *(self._log_dirs(broker, decoding, with_replicas=with_replicas) for broker in brokers),
+            *(self._log_dirs(broker, with_replicas=with_replicas, decoding=decoding) for broker in brokers),
             return_exceptions=True,
         )
         log_dirs: list[LogDir] = []
@@ -181,7 +181,7 @@ class ClusterAdmin(RequestChannel):
         response = await self.read(DescribeLogDirsRequest(topics=[]), "disks of brokers")
         check_error_code(getattr(response, "error_code", 0) or 0, "disks of brokers")
 
-    async def _log_dirs(self, broker: int, decoding: asyncio.Lock, *, with_replicas: bool) -> list[LogDir]:
+    async def _log_dirs(self, broker: int, *, with_replicas: bool, decoding: asyncio.Lock) -> list[LogDir]:
         request, what = DescribeLogDirsRequest(topics=None if with_replicas else []), f"disks of broker {broker}"
         body, version = await self.read_body(request, what, node=broker)
         if len(body) >= _LARGE_RESPONSE_BYTES:
