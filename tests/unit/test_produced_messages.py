@@ -57,7 +57,7 @@ def test_no_help_shows_a_regular_expression_or_advises_a_flag_that_its_command_d
         # kubectl's flags may come before any command, so the first page explains them.
         accepted = words or ("--context", "--kubeconfig")
         # An indented line counts as part of the previous one, so each entry of a list is made a line of its own.
-        prose, heading, lists = result.output.partition("\nOptions:")
+        prose, heading, lists = result.output.partition("\nOptions")
         entries = prose + heading + re.sub(r"\n  (?=\S)", "\n", lists)
         found = [*find_foreign_flags(accepted, entries), find_regular_expression(result.output)]
         if any(found):

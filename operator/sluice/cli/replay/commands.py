@@ -25,6 +25,8 @@ from sluice.cli.options import (
     parse_seconds,
 )
 from sluice.cli.replay import selection_options as selects
+from sluice.cli.replay.create_help import ReplayCreateCommand
+from sluice.cli.usage_errors_and_suggestions import with_kubeconfig
 
 Job = Annotated[str, typer.Argument(metavar="JOB", help="Name of the ReplayJob.")]
 Start = Annotated[
@@ -74,7 +76,8 @@ def register(app: typer.Typer) -> None:
     add_commands(app, audit)
     replay = add_group(app, "replay", "Copy records to a topic, and list, watch and control such replays.")
     add_commands(replay, list=list_replays)
-    add_commands(replay, create, plan, approve, watch, suspend, resume, cancel, revoke, undo, report)
+    replay.command(cls=ReplayCreateCommand)(with_kubeconfig(create))
+    add_commands(replay, plan, approve, watch, suspend, resume, cancel, revoke, undo, report)
 
 
 def audit(
