@@ -1,7 +1,7 @@
 """``python -m sluice.api.generate [--check]``: writes what is made from the models, or says what is out of date.
 
-Made are ``crds/``, the Helm chart's copy of them, its dashboards, the pages of kinds and metrics in ``docs/reference/``,
-and the copy of the runbooks and troubleshooting guides that ``kubectl sluice dashboard`` shows.
+Made are ``crds/``, the Helm chart's copy of them, its dashboards, the pages of kinds, metrics and commands in
+``docs/reference/``, and the copy of the runbooks and troubleshooting guides that ``kubectl sluice dashboard`` shows.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from sluice.api.crd import crds
 ROOT: Final = Path(__file__).resolve().parents[3]
 """The checkout."""
 _HEADER: Final = "# Generated from operator/sluice/api by `python -m sluice.api.generate`; do not edit.\n"
-_REFERENCE: Final = ("sluice.api.reference", "sluice.observability.reference")
+_REFERENCE: Final = ("sluice.api.reference", "sluice.observability.reference", "sluice.cli.reference")
 """Modules whose ``pages()`` make ``docs/reference/``. By name: models know nothing of the layers above theirs, and this
 command, which knows all that is generated, is no part of what they are used for."""
 _DASHBOARDS: Final = "sluice.observability.dashboards"
