@@ -10,8 +10,10 @@ from sluice.api.base import API_VERSION
 from sluice.api.crd import object_schema
 from sluice.api.kind import Kind
 from sluice.api.objects import KINDS
+from sluice.api.status_memory import MEMORY_FIELDS, is_memory_field
 
 _FORMATS: Final = {"date-time": "time (RFC 3339)"}
+_MEMORY_MARK: Final = "*Sluice's own memory.*"
 _LIMITS: Final = (
     ("minimum", "at least {}"),
     ("maximum", "at most {}"),
@@ -40,35 +42,52 @@ def page(kind: Kind) -> str:
         "",
         "## spec",
         "",
-        *_field_sections("spec", parts["spec"]),
+        *_field_sections(kind, "spec", parts["spec"]),
         *_rules(schema, parts["spec"]),
         "## status",
         "",
-        *_field_sections("status", parts["status"]),
+        _describe_memory(kind),
+        "",
+        *_field_sections(kind, "status", parts["status"]),
     ]
     return "\n".join(lines)
 
 
-def _field_sections(part: str, schema: Mapping[str, Any]) -> list[str]:
+def _describe_memory(kind: Kind) -> str:
+    """The paragraph that lists the status fields that users have no reason to read."""
+    if not MEMORY_FIELDS[kind.kind]:
+        return "No status field of this kind is only Sluice's own memory."
+    fields = ", ".join(f"`{path}`" for path in MEMORY_FIELDS[kind.kind])
+    return (
+        "Part of the status is only Sluice's own memory, which the operator stores so that it can continue its work "
+        "later or after a restart. You don't have to read that part, and you shouldn't edit it or base scripts and "
+        f"alerts on it. The tables below mark it: {fields}."
+    )
+
+
+def _field_sections(kind: Kind, part: str, schema: Mapping[str, Any]) -> list[str]:
     """A heading and a table for each top-level field of the spec or the status, so that readers can jump to it."""
     lines = []
     for name, field in schema["properties"].items():
         only_this_field = {**schema, "properties": {name: field}}
-        table = _table(only_this_field, with_defaults=part == "spec")
+        table = _table(kind, only_this_field, is_spec=part == "spec")
         lines += [f"### {part}.{name}", "", *table, ""]
     return lines
 
 
-def _table(schema: Mapping[str, Any], *, with_defaults: bool) -> list[str]:
-    if with_defaults:
+def _table(kind: Kind, schema: Mapping[str, Any], *, is_spec: bool) -> list[str]:
+    if is_spec:
         lines = ["| field | type | default | description |", "|---|---|---|---|"]
     else:
         lines = ["| field | type | description |", "|---|---|---|"]
     for path, field, required in _fields(schema, ""):
         cells = [f"`{path}`", _type(field)]
-        if with_defaults:
+        description = _description(field)
+        if is_spec:
             cells.append("**required**" if required else _default(field))
-        cells.append(_description(field))
+        elif is_memory_field(kind.kind, path):
+            description = f"{_MEMORY_MARK} {description}"
+        cells.append(description)
         lines.append("| " + " | ".join(cell.replace("|", "\\|").replace("\n", " ") for cell in cells) + " |")
     return lines
 
