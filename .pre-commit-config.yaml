@@ -1,4 +1,4 @@
-# The same programs as `make check`, from its environment: `make setup && .venv/bin/pre-commit install`.
+# The same programs as `make lint`, from its environment: `make setup && .venv/bin/pre-commit install`.
 repos:
   - repo: local
     hooks:
@@ -34,5 +34,5 @@ repos:
         name: generated files
         entry: .venv/bin/python -m sluice.api.generate --check
         language: system
-        files: ^(operator/sluice/api/|operator/sluice/versions\.py|crds/|helm/sluice/|docs/reference/)
+        files: ^(operator/sluice/(api|cli|observability)/|operator/sluice/versions\.py|crds/|helm/sluice/|docs/reference/)
         pass_filenames: false

@@ -16,7 +16,7 @@ unexport PYTHONDONTWRITEBYTECODE
 export SLUICE_BEGUN := $(or $(SLUICE_BEGUN),$(shell date +%s))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup venv check unit binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
+.PHONY: help setup venv lint check unit binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
 	demo-switchover e2e test suites new-seeds verify-coverage older-kafka oldest-kubernetes newest-kubernetes \
 	bench docs picture lock generate clean clean-cache
 
@@ -73,7 +73,7 @@ oldest-kubernetes: ## Run make test and make test-install on the oldest supporte
 newest-kubernetes: ## Run make test and make test-install on the newest Kubernetes and Helm
 	SLUICE_KUBERNETES=1.37.3 SLUICE_HELM=4.3.3 $(MAKE) --no-print-directory test test-install
 
-check: venv ## Run the static checks and the quick unit tests, which need no servers
+lint: venv ## Run only the static checks: formatting, lint, complexity, types, import layers and generated files
 	$(VENV)/bin/ruff format --check -q .
 	# Ruff's cache doesn't notice when a new or deleted module changes the order of imports, so it is disabled.
 	@$(VENV)/bin/ruff check -q --no-cache .
@@ -81,6 +81,8 @@ check: venv ## Run the static checks and the quick unit tests, which need no ser
 	$(VENV)/bin/mypy
 	PYTHONPATH=operator $(VENV)/bin/lint-imports --no-cache
 	$(PYTHON) -m sluice.api.generate --check
+
+check: lint ## Run the static checks and the quick unit tests, which need no servers
 	@$(MAKE) --no-print-directory unit SUITE=core
 
 # Only the quick tests have a short time limit. Some of the simulation's take 20 seconds on an idle computer.
@@ -124,7 +126,7 @@ picture: venv ## Update the screenshot docs/dashboard.png from the running demo 
 	@hack/setup.sh fonts
 	@$(PYTHON) -m hack.picture $(ARGS)
 
-generate: venv ## Generate the CRDs, the chart's copy of them and the reference pages from the API models
+generate: venv ## Generate the CRDs, the chart's copy of them, the dashboards, and the reference of fields, metrics and commands
 	@$(PYTHON) -m sluice.api.generate
 
 lock: venv ## Update the lock files of the Python dependencies
