@@ -17,6 +17,13 @@ def test_the_generated_files_are_up_to_date() -> None:
     assert find_stale_files(ROOT) == [], "run python -m sluice.api.generate"
 
 
+def test_gitattributes_marks_each_generated_file_and_no_handwritten_page() -> None:
+    patterns = re.findall(r"^/(\S+) linguist-generated$", (ROOT / ".gitattributes").read_text(), re.MULTILINE)
+    pages = {page.relative_to(ROOT) for page in (ROOT / "docs").rglob("*.md")}
+    marked = {path for path in pages | generated_files().keys() if any(map(path.full_match, patterns))}
+    assert marked == generated_files().keys()
+
+
 def test_writing_makes_missing_changed_and_left_over_files_right(tmp_path: Path) -> None:
     write(tmp_path)
     assert find_stale_files(tmp_path) == []
