@@ -18,6 +18,7 @@ Attributes of the server:
 - ``unreachable``, and ``latency()`` in seconds. Every request lets other tasks run first.
 - ``before_read(request)``, ``before_write(request)``, ``after_write(entry)``: hooks, plain or async. An ApiError that
   they raise is the answer, an OSError is a lost connection, and any other exception reaches the client's caller.
+- ``after_request(request)``: a plain hook, called when a read or a write has its answer, before the client gets it.
 - ``runs_controllers``: garbage is collected and namespaces are emptied at once; else by ``run_controllers()``.
 - ``claims``: the rules for PersistentVolumeClaims, with a LimitRange and an older release to turn on.
 - ``pages``: texts by path, such as a pod's log.

@@ -38,7 +38,7 @@ class ApiServer:
         self.allows = None
         self.unreachable = False
         self.latency = None
-        self.before_read = self.before_write = self.after_write = None
+        self.before_read = self.before_write = self.after_write = self.after_request = None
         self.runs_controllers = True
         self.pages = {}
         self.journal = []
@@ -77,7 +77,7 @@ class ApiServer:
         await asyncio.sleep(self.latency() if self.latency else 0)
         if self.unreachable:
             raise ConnectionRefusedError("connection refused")
-        warnings = []
+        request, warnings = None, []
         try:
             request = self._route(method, path, user, query or {}, content_type, body)
             if request is None:
@@ -86,6 +86,8 @@ class ApiServer:
             code, data = await self._answer(request)
         except ApiError as error:
             code, data = error.code, orjson.dumps(error.to_status())
+        if self.after_request and request is not None:
+            self.after_request(request)
         return ApiAnswer(code, data, list(dict.fromkeys(warnings)))
 
     # Direct access: without admission, validation, faults and journal
