@@ -16,6 +16,7 @@ _LATER = ("2h", "5d")
 _OUTAGES = ("kafka", "operator")
 _TRACKING_LABELS = ("app.kubernetes.io/instance", "argocd.argoproj.io/instance")
 _SETTLE_SECONDS = 20
+_PARTITIONS = 3
 
 
 class Reverts(Subject):
@@ -55,8 +56,10 @@ class Reverts(Subject):
         name = self._name_next()
         key = Key("Topic", "shop", name)
         hold = Key("RetentionHold", CLUSTER.namespace, name)
-        self._apply(key, deletionPolicy="Delete", config={"retention.ms": "-1"})
-        self._write(name)
+        self._apply(key, deletionPolicy="Delete", partitions=_PARTITIONS, config={"retention.ms": "-1"})
+        for partition in range(_PARTITIONS):
+            self._write(name, partition)
+        busy_partition = self._count % _PARTITIONS  # the other partitions get no further records
         if obstacle == "hold":
             self._apply(hold, topics=[name], reason="a case")
         since = simulation.now
@@ -65,14 +68,14 @@ class Reverts(Subject):
         simulation.delete(key)
         self._pass(later, key)
         if is_used:
-            self._write(name)
+            self._write(name, busy_partition)
         if obstacle == "hold":
             simulation.annotate(hold, {"sluice.dev/release": "closed"})
         self._unblock()
 
         if is_used:
             self._sync(key)
-            self._require(simulation.kafka.find_partition(name, 0).end == 2, _NOT_LATE, key)
+            self._require(simulation.kafka.find_partition(name, busy_partition).end == 2, _NOT_LATE, key)
             self._require(self._has_event(key, "TopicKept", since), _SAYS_SO, key)
         else:
             self._require(name not in simulation.kafka.topics, _ON_TIME, key)
@@ -163,8 +166,8 @@ class Reverts(Subject):
         self.simulation.kafka.create_topic(name, 1, {"retention.ms": "-1"})
         return name
 
-    def _write(self, name):
-        self.simulation.kafka.produce(name, 0, NewRecord(b"key", b"value"))
+    def _write(self, name, partition=0):
+        self.simulation.kafka.produce(name, partition, NewRecord(b"key", b"value"))
 
     def _consume(self, name):
         """A member joins the group that has the topic's name, and commits the first record."""

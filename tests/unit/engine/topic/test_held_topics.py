@@ -20,7 +20,7 @@ POLICY = "cleanup.policy"
 @pytest.fixture
 def world() -> World:
     made = World(TopicReconciler, allowed=["ns"])
-    made.kafka.create_topic("orders", config={POLICY: "compact"}, replicas=1)
+    made.kafka.create_topic("orders", 3, config={POLICY: "compact"}, replicas=1)
     return made
 
 
@@ -113,13 +113,17 @@ async def delete_under_hold(world: World) -> tuple[Key, Key]:
     return key, held_by
 
 
-@pytest.mark.parametrize(("minutes", "kept"), [(14, False), (16, True)])
+@pytest.mark.parametrize("partition", range(3))
+@pytest.mark.parametrize(
+    ("seconds", "kept"), [(14 * 60, False), (15 * 60 - 0.5, False), (15 * 60, True), (16 * 60, True)]
+)
 async def test_a_deletion_behind_a_hold_spares_records_from_long_after_it(
-    world: World, minutes: int, kept: bool
+    world: World, seconds: float, kept: bool, partition: int
 ) -> None:
     key, held_by = await delete_under_hold(world)
-    world.now += timedelta(minutes=minutes)
-    world.kafka.produce("orders", 0, NewRecord(b"key", b"value"))
+    world.kafka.produce("orders", 1, NewRecord(b"key", b"from before the deadline"))
+    world.now += timedelta(seconds=seconds)
+    world.kafka.produce("orders", partition, NewRecord(b"key", b"value"))
     world.now += timedelta(days=90)
     assert (await world.try_reconcile(key)).reason is Reason.HELD
     end(world, held_by)
@@ -172,6 +176,16 @@ async def test_a_late_deletion_waits_while_kafka_does_not_show_the_newest_record
     world.kafka.refuses.clear()
     await world.settle(key)
     assert "orders" not in world.kafka.topics
+
+
+@pytest.mark.parametrize("partition", range(3))
+async def test_a_late_deletion_waits_while_any_partition_has_no_leader(world: World, partition: int) -> None:
+    key, held_by = await delete_under_hold(world)
+    world.now += timedelta(days=90)
+    end(world, held_by)
+    world.kafka.offline.add(("orders", partition))
+    assert "can't check whether it has received records" in (await world.try_reconcile(key)).message
+    assert "orders" in world.kafka.topics
 
 
 async def test_no_topic_is_deleted_by_way_of_another_cluster_object_for_the_same_kafka(world: World) -> None:
