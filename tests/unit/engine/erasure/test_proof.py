@@ -8,10 +8,12 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.plan.erasure.compaction_settings import MIN_LAG
+from tests.simulation.kafka import Call
 from tests.unit.engine.erasure.erasures import (
     COMPACTED,
     FOLLOWER,
     KEY,
+    REPLICAS,
     TOPIC,
     compact_all,
     count_values,
@@ -60,6 +62,26 @@ async def test_a_value_that_only_a_follower_still_has_is_found_and_erased(world:
     await run_to_end(world, key)
     assert (read_phase(world, key), count_values(world)) == ("ValuesErased", 0)
     assert "4 records in partitions 0, 1, 2" in world.message(key)
+
+
+async def test_a_value_that_arrives_just_before_the_tombstone_is_awaited_too(world: World) -> None:
+    key = put_erasure(world)
+    late = []
+
+    def write_before_tombstone(call: Call) -> None:
+        if call.api == "Produce" and world.status(key).get("compaction") and not late:
+            late.append(write_record(world, 0, KEY, b"unknown to the search"))
+
+    world.kafka.before_request, world.customers.cleans = write_before_tombstone, False
+    await run_to_end(world, key)
+    assert world.status(key)["compaction"]["tombstones"][0] == {"partition": 0, "offset": late[0] + 1}
+    for partition in world.customers.log.partitions:  # a cleaner that has removed only the records of the search
+        partition.batches[:] = [batch for batch in partition.batches if batch.records[0].value != b"value"]
+    await run_to_end(world, key)
+    assert (read_phase(world, key), count_values(world)) == ("Compacting", len(REPLICAS))
+    compact_all(world)
+    await run_to_end(world, key)
+    assert (read_phase(world, key), count_values(world)) == ("ValuesErased", 0)
 
 
 async def test_it_is_not_erased_while_a_follower_has_tombstones_that_the_leader_has_lost(world: World) -> None:

@@ -11,7 +11,7 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from tests.unit.engine.group.groups import A, B, commit, put_group, scan_and_die
-from tests.unit.engine.world import World
+from tests.unit.engine.world import ADDRESS, CLUSTER, World
 
 
 async def apply_group(world: World, **spec: Any) -> Key:
@@ -100,6 +100,20 @@ async def test_a_namespace_that_the_cluster_no_longer_allows_deletes_nothing(wor
     key = await apply_group(world)
     world.cluster(["other"])
     assert await stays(world, key)
+
+
+@pytest.mark.parametrize("confirmation", [None, "g"])
+async def test_a_group_of_the_same_name_in_another_kafka_is_kept(world: World, confirmation: str | None) -> None:
+    key = await apply_group(world, allowRemovalOf=confirmation)
+    another = world.add_kafka(ADDRESS, cluster_id="another")
+    another.create_topic("a", 2)
+    another.commit("g", {A: 0})
+    world.merge(CLUSTER, {"status": {"clusterId": "another"}})
+    await world.context.clusters.forget(CLUSTER)  # as when the MessagingCluster is created again
+    world.delete(key)
+    await world.settle(key)
+    assert (world.exists(key), "g" in another.groups) == (False, True)
+    assert "never managed it in the Kafka cluster" in world.find_events("GroupKept")[0]
 
 
 @pytest.mark.parametrize("effects", range(3))

@@ -66,6 +66,19 @@ def test_the_last_one_before_the_time_is_taken_though_a_later_one_is_nearer() ->
     )
 
 
+def test_a_snapshot_from_exactly_the_time_is_taken_and_one_from_a_second_later_is_not() -> None:
+    assert find_snapshot_by_time(AT_TEN, [taken(-5), taken(0), taken(1 / 60)], NOW) == taken(0)
+
+
+def test_a_snapshot_may_be_exactly_as_old_as_within_allows() -> None:
+    assert find_snapshot_by_time(AT_TEN, [taken(-120)], NOW) == taken(-120)
+    assert isinstance(find_snapshot_by_time(AT_TEN, [taken(-120 - 1 / 60)], NOW), NoSnapshot)
+
+
+def test_the_present_time_is_not_in_the_future() -> None:
+    assert find_snapshot_by_time(AT_TEN, [taken(-5)], TEN) == taken(-5)
+
+
 def test_the_snapshot_of_a_rewind_counts_and_the_plan_says_that_the_group_was_moved() -> None:
     before = replace(taken(-5), name="back-20261124t095500z-ab12")
     assert find_snapshot_by_time(AT_TEN, [taken(-59), before], NOW) == before
