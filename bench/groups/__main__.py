@@ -1,7 +1,7 @@
 """``python -m bench.groups``: thousands of consumer groups on a real API server and a real Kafka, and one operator.
 
 Each group has a member, ten partitions and a lag objective. Records arrive and groups commit all the time, and
-``/metrics`` is read every 15 seconds. The parts ``1000`` and ``10000`` are described in `bench.groups.scale`.
+``/metrics`` is read every 15 seconds. `bench.groups.scale` and `bench.groups.backpressure` describe the parts.
 """
 
 from __future__ import annotations

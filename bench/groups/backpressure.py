@@ -1,4 +1,9 @@
-"""A slow consumer behind two producers, with backpressure and without, side by side on one broker."""
+"""A slow consumer behind two producers, with backpressure and without, side by side on one broker.
+
+Two librdkafka producers each try to write 100 records of 1 kB per second, and wait whenever their buffer of 500 records
+is full. A consumer processes 80 records per second. Backpressure is configured with a lag objective of 1,000 records,
+``after: 15s``, and a minimum quota of 10 kB per second.
+"""
 
 from __future__ import annotations
 
