@@ -52,6 +52,8 @@ from sluice.observability.metrics import Metrics, ProbeMetrics
 from sluice.tls_trust import accept_older_certificates
 
 _LOG = logging.getLogger(__name__)
+_LAST_EVENTS_SECONDS: Final = 10.0
+"""The time for writing Events during a shutdown. It leaves enough of the pod's grace period to release the Lease."""
 _USED_SHARE: Final = 0.9
 """The share of its lifetime for which a token is used. The kubelet replaces the file after 0.8."""
 
@@ -174,7 +176,7 @@ class Operator:
         await self.workers.stop()
         await self.probing.stop()
         await self.broker_fencer.stop()
-        await self.events.flush()
+        await self.events.stop(_LAST_EVENTS_SECONDS)
         for task in self._tasks:
             task.remove_done_callback(self._on_part_end)
             task.cancel()

@@ -28,8 +28,8 @@ _MESSAGE_LIMIT: Final = 1024
 """Bytes: Kubernetes refuses Events with longer notes."""
 _WRITES_AT_ONCE: Final = 8
 """Without a limit, a burst of Events would occupy every connection to the API server, and delay the Lease's renewal."""
-_PATIENCE_SECONDS: Final = 30.0
-"""The time after which an Event is dropped, so that the backlog can't grow while the API server doesn't respond."""
+_MOST_WAITING: Final = 10_000
+"""The limit of the backlog, which would otherwise grow for as long as the API server doesn't respond."""
 
 
 class ObjectCreator(Protocol):
@@ -61,11 +61,14 @@ class Events:
         *,
         action: str = "Reconcile",
     ) -> bool:
-        """Publish an Event about an object; False if it repeats a recent one, or exceeds the object's rate limit."""
+        """Publish an Event about an object; False if it repeats a recent one, or exceeds a limit."""
         now = self._monotonic()
         reason_text = reason.value if isinstance(reason, Reason) else reason
         event_key = (resource.uid, reason_text, message)
         if now - self._sent.get(event_key, float("-inf")) < _REPEAT_AFTER:
+            return False
+        if len(self._tasks) >= _MOST_WAITING:
+            _LOG.warning("Event %s about %s not written: too many Events are waiting", reason_text, resource.name)
             return False
         burst = _BURST_OF_CLUSTER if resource.key.kind == "MessagingCluster" else _BURST
         if not self._take_token((resource.uid, type_, reason_text), burst, now):
@@ -82,10 +85,18 @@ class Events:
         return True
 
     async def flush(self) -> None:
-        """Wait until everything published is written (at the end of the process)."""
+        """Wait until everything published is written."""
         # gather doesn't yield for finished tasks, so the callback that removes one from the set would never run.
         while running := [task for task in self._tasks if not task.done()]:
             await asyncio.gather(*running, return_exceptions=True)
+
+    async def stop(self, seconds: float) -> None:
+        """Write the waiting Events for at most this long, and drop the rest."""
+        try:
+            async with asyncio.timeout(seconds):
+                await self.flush()
+        except TimeoutError:
+            _LOG.warning("some Events were not written within %g s, and are dropped as the operator stops", seconds)
 
     def _take_token(self, series: tuple[str, str, str], burst: int, now: float) -> bool:
         tokens, since = self._tokens.get(series, (float(burst), now))
@@ -122,8 +133,7 @@ class Events:
 
     async def _write(self, body: dict[str, Any]) -> None:
         try:
-            async with asyncio.timeout(_PATIENCE_SECONDS), self._writing:
+            async with self._writing:
                 await self._kube.create(body)
         except Exception as error:  # noqa: BLE001 - a lost Event must not stop the work that it reports
-            why = f"no response within {_PATIENCE_SECONDS:g} s" if isinstance(error, TimeoutError) else error
-            _LOG.warning("Event %s about %s not written: %s", body["reason"], body["regarding"]["name"], why)
+            _LOG.warning("Event %s about %s not written: %s", body["reason"], body["regarding"]["name"], error)

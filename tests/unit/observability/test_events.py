@@ -143,10 +143,26 @@ async def test_a_burst_of_events_leaves_most_connections_to_other_requests() -> 
     assert len(writer.written) == 200
 
 
-async def test_waiting_events_are_dropped_and_logged_while_the_api_server_does_not_respond(monkeypatch, caplog) -> None:
-    monkeypatch.setattr(events_module, "_PATIENCE_SECONDS", 0.01)
-    events = Events(SlowWriter(), instance="i")
+async def test_an_event_that_a_full_backlog_has_rejected_can_be_published_again(monkeypatch, caplog) -> None:
+    monkeypatch.setattr(events_module, "_MOST_WAITING", 20)
+    writer = SlowWriter()
+    events = Events(writer, instance="i")
+    accepted = [events.publish(TOPIC, "Normal", f"Reason{number}", "created") for number in range(21)]
+    assert accepted == [True] * 20 + [False]
+    assert "Event Reason20 about a not written: too many Events are waiting" in caplog.text
+    writer.responding.set()
+    await events.flush()
+    assert events.publish(TOPIC, "Normal", "Reason20", "created")
+    await events.flush()
+    assert len(writer.written) == 21
+
+
+async def test_the_operator_stops_although_the_api_server_does_not_accept_its_events(caplog) -> None:
+    writer = SlowWriter()
+    events = Events(writer, instance="i")
     for number in range(20):
         events.publish(TOPIC, "Normal", f"Reason{number}", "created")
+    await events.stop(0.01)
+    assert "some Events were not written" in caplog.text
     await events.flush()
-    assert caplog.text.count("not written: no response within") == 20
+    assert not writer.written
