@@ -273,6 +273,7 @@ SKIPS: Final = {
     ),
     "in a shallow clone": (
         "tests/unit/api/test_released_imports.py",
+        "tests/unit/bench/test_earlier_release.py",
         "tests/unit/bench/test_histories_of_benchmarks.py",
         "tests/unit/engine/restore/test_after_early_full_copies.py",
         "tests/unit/releases/",
