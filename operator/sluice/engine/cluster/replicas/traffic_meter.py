@@ -112,7 +112,7 @@ async def _read_offsets(
     """The offsets of these partitions in their slots, and the partitions for which Kafka has returned one.
 
     kafka-python needs several objects for each partition of a request. For all partitions of a large cluster at once,
-    creating them would block the event loop for seconds, and would double the operator's working memory.
+    creating them would block the event loop for a second or more, and would raise the operator's peak memory.
     """
     offsets = slots.blank()
 
