@@ -37,7 +37,7 @@ from bench.archive.programs import SLUICE, MeasuredProgram, ProgramCost, start_o
 from bench.archive.scene import ArchiveServers
 from e2e.cluster.embedded import control_plane
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body
+from sluice.api.body import Body
 from sluice.api.resources import parse_quantity
 from sluice.archive.chain import commit_name
 from sluice.archive.store import DAY_MS, HOUR_MS, BucketAddress, read_clock_ms

@@ -27,7 +27,7 @@ from bench.archive.operated_restore import start_api_server, start_pod
 from bench.archive.programs import PATIENCE_SECONDS, MeasuredProgram, start_operator
 from bench.archive.scene import ROOT_KEY, ArchiveServers
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body
+from sluice.api.body import Body
 from sluice.kube.client import Kube
 from tests.integration.support.served_crds import serve_crds
 from tests.simulation.bucket import make_root_key

@@ -20,6 +20,7 @@ from sluice.api.base import (
     Status,
     problems,
 )
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.kind import Kind
 from sluice.api.reading import read, read_what_is_known, unknown_fields
 
@@ -33,9 +34,6 @@ if TYPE_CHECKING:  # for the aliases of `Resource`, in whose strings the linter 
     from sluice.api.retention_hold import RetentionHoldSpec, RetentionHoldStatus  # noqa: F401
     from sluice.api.topic import TopicSpec, TopicStatus  # noqa: F401
     from sluice.api.user import UserSpec, UserStatus  # noqa: F401
-
-Body = Mapping[str, Any]
-"""A Kubernetes object, or a part of one, as unparsed JSON."""
 
 
 class Key(NamedTuple):
@@ -152,7 +150,7 @@ Erasure = Resource["ErasureSpec", "ErasureStatus"]
 Archive = Resource["ArchiveSpec", "ArchiveStatus"]
 
 
-def is_paused(body: Mapping[str, Any]) -> bool:
+def is_paused(body: Body) -> bool:
     """Whether an unparsed object has the annotation that suspends its reconciliation."""
     return (body["metadata"].get("annotations") or {}).get(PAUSED_ANNOTATION) == "true"
 
@@ -168,13 +166,13 @@ def has_true_condition(resource: AnyResource, type_: ConditionType) -> bool:
     return condition is not None and condition.status == "True"
 
 
-def ready_condition(body: Mapping[str, Any]) -> Mapping[str, Any]:
+def ready_condition(body: Body) -> Mapping[str, Any]:
     """The condition Ready of an unparsed object; empty if it has none."""
-    conditions = (body.get("status") or {}).get("conditions") or ()
+    conditions = status_of(body).get("conditions") or ()
     return next((condition for condition in conditions if condition.get("type") == ConditionType.READY), {})
 
 
-def key_of(body: Mapping[str, Any]) -> Key:
+def key_of(body: Body) -> Key:
     """Key of an object as it comes from the API server."""
     metadata = body["metadata"]
     return Key(body["kind"], metadata["namespace"], metadata["name"])
@@ -185,9 +183,9 @@ def cluster_key(reference: ClusterReference, namespace: str) -> Key:
     return Key("MessagingCluster", reference.namespace or namespace, reference.name)
 
 
-def clusters_of(body: Mapping[str, Any]) -> Iterator[Key]:
+def clusters_of(body: Body) -> Iterator[Key]:
     """Keys of the cluster that an object belongs to, and of the one that a replay copies into."""
-    spec = body.get("spec") or {}
+    spec = spec_of(body)
     for section in (spec, spec.get("target") or {}):
         reference = section.get("clusterRef") or {}
         if reference.get("name"):
@@ -196,16 +194,16 @@ def clusters_of(body: Mapping[str, Any]) -> Iterator[Key]:
             )
 
 
-def with_source_topic(body: Mapping[str, Any]) -> Mapping[str, Any]:
+def with_source_topic(body: Body) -> Mapping[str, Any]:
     """The spec of an object. A Redrive that names a group gets the topic that was frozen in its status."""
-    spec: Mapping[str, Any] = body.get("spec") or {}
-    topic = (body.get("status") or {}).get("sourceTopic")
+    spec: Mapping[str, Any] = spec_of(body)
+    topic = status_of(body).get("sourceTopic")
     if topic is None or "deadLettersOf" not in (spec.get("source") or {}):
         return spec
     return {**spec, "source": {**spec["source"], "topic": topic}}
 
 
-def parse(body: Mapping[str, Any], *, to_act: bool = True, to_stop: bool = False) -> Resource[Any, Any]:
+def parse(body: Body, *, to_act: bool = True, to_stop: bool = False) -> Resource[Any, Any]:
     """Parse an object from the API server into a typed `Resource`, even if another release wrote its CRD or status.
 
     ``to_act``: the spec will be carried out, not only shown. ``to_stop``: its work will only be stopped, so unreadable
@@ -235,7 +233,7 @@ def parse(body: Mapping[str, Any], *, to_act: bool = True, to_stop: bool = False
     )
 
 
-def known_status(kind: Kind, body: Mapping[str, Any]) -> Status:
+def known_status(kind: Kind, body: Body) -> Status:
     """The status of an object of any kind, as `parse_status` reads it."""
     return parse_status(kind.status, body)
 
@@ -245,7 +243,7 @@ def parse_status[StatusT: Status](model: type[StatusT], body: Body) -> StatusT:
 
     A later release may have written it before a rollback. Dropping the whole status would restart finished work.
     """
-    return read_what_is_known(model, body.get("status") or {}) or model()
+    return read_what_is_known(model, status_of(body)) or model()
 
 
 def parse_spec[SpecT: Model](model: type[SpecT], body: Body) -> SpecT:

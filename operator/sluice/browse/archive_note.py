@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import labels_of
 from sluice.api.objects import InvalidSpecError, clusters_of, parse
 from sluice.browse.cluster_and_topic_lookup import TopicPlace
 from sluice.kube.client import Kube
@@ -19,7 +20,7 @@ async def describe_archive(kube: Kube | None, place: TopicPlace | None, since_ms
         archives = [parse(body, to_act=False) for body in bodies if place.cluster in clusters_of(body)]
     except KubeError, InvalidSpecError:  # few people may list Archives, and the other note says what is missing
         return []
-    labels = {} if place.body is None else place.body["metadata"].get("labels") or {}
+    labels = {} if place.body is None else labels_of(place.body)
     for archive in archives:
         if may_have_records(archive, place.name, labels, since_ms):
             return [

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body, Key
+from sluice.api.body import Body
+from sluice.api.objects import Key
 from sluice.browse.permitted_reads import get_if_permitted
 from sluice.browse.session import NoRouteError
 from sluice.kafka.settings import with_port

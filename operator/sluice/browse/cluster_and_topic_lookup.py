@@ -11,7 +11,8 @@ from functools import cached_property
 from typing import Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body, InvalidSpecError, Key, Topic, clusters_of, key_of, parse
+from sluice.api.body import Body, status_of
+from sluice.api.objects import InvalidSpecError, Key, Topic, clusters_of, key_of, parse
 from sluice.api.reasons import Reason
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kube.client import Kube
@@ -179,7 +180,7 @@ async def require_same_kafka(kube: Kube, session: KafkaSession, cluster: Key) ->
     the MessagingCluster.
     """
     with suppress(ForbiddenError):
-        wanted = ((await kube.get(API_VERSION, *cluster) or {}).get("status") or {}).get("clusterId")
+        wanted = status_of(await kube.get(API_VERSION, *cluster) or {}).get("clusterId")
         if wanted and wanted != (found := (await session.admin.describe_cluster()).cluster_id):
             raise BrowseError(
                 f"{session.identity} connects to Kafka cluster {found}, but {cluster} refers to Kafka cluster "
@@ -195,7 +196,7 @@ def find_missing_clusters(clusters: Iterable[Body], objects: Iterable[Body]) -> 
     missing = set[Key]()
     found = set(map(key_of, clusters))
     for body in objects:
-        reasons = {condition.get("reason") for condition in (body.get("status") or {}).get("conditions") or ()}
+        reasons = {condition.get("reason") for condition in status_of(body).get("conditions") or ()}
         (missing if Reason.CLUSTER_NOT_FOUND in reasons else found).update(clusters_of(body))
     return missing - found
 
@@ -219,7 +220,7 @@ async def _list_permitted(kube: Kube, kind: str, namespace: str | None) -> list[
 
 def _owns_topic(topic: Body) -> bool:
     """Of several Topics with one name in Kafka, only the owner has the topic's id."""
-    return "topicId" in (topic.get("status") or {})
+    return "topicId" in status_of(topic)
 
 
 def _name_in_kafka(topic: Body) -> str:

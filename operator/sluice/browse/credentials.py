@@ -9,7 +9,8 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body, Key, clusters_of, key_of
+from sluice.api.body import Body, status_of
+from sluice.api.objects import Key, clusters_of, key_of
 from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
 from sluice.browse.external_credentials import ExternalCredentials, read_external_credentials
 from sluice.browse.permitted_reads import get_if_permitted
@@ -129,7 +130,7 @@ async def read_user_secret(kube: Kube, body: Body) -> UserCredentials:
             "a certificate or a password. "
             f"{_WITH_FILE} with the listener's bootstrap.servers and security.protocol"
         )
-    name = (body.get("status") or {}).get("secretName", "")
+    name = status_of(body).get("secretName", "")
     key = Key("Secret", user.namespace, name)
     secret = await get_if_permitted(kube, "v1", key, _explain_refusal(key)) if name else None
     data = decode_secret(secret)

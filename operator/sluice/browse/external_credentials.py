@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import Body, spec_of
 from sluice.api.choices import ExternalAuthenticationType
-from sluice.api.objects import Body, Key
+from sluice.api.objects import Key
 from sluice.browse.permitted_reads import get_if_permitted
 from sluice.browse.session import NoUserError
 from sluice.kafka.secret_login import list_login_keys, with_login, with_strimzi_login
@@ -42,7 +43,7 @@ async def read_external(kube: Kube, cluster: Key) -> External | None:
         NoUserError: the person may not read the MessagingCluster.
     """
     body = await _get_for(kube, API_VERSION, cluster, "which specifies how to connect")
-    external: External | None = ((body or {}).get("spec") or {}).get("external")
+    external: External | None = spec_of(body or {}).get("external")
     return external
 
 

@@ -6,7 +6,8 @@ from collections.abc import Collection
 from typing import TYPE_CHECKING, NamedTuple
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body, Key, clusters_of
+from sluice.api.body import Body
+from sluice.api.objects import Key, clusters_of
 from sluice.kube.errors import ForbiddenError, NotFoundError
 from sluice.plan.browse.hold_views import HoldSummary, summarise_hold
 

@@ -13,7 +13,8 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from sluice.api.objects import Body, InvalidSpecError, Key, parse
+from sluice.api.body import Body
+from sluice.api.objects import InvalidSpecError, Key, parse
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.browse.holds import VisibleHolds
 from sluice.browse.listings_groups import read_group_facts, read_group_rows

@@ -8,7 +8,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Final
 
-from sluice.api.objects import Body
+from sluice.api.body import Body
 from sluice.browse.listings_sources import ListingSources
 from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import KafkaSession, is_denied

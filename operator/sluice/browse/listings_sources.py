@@ -8,7 +8,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body, Key, clusters_of, ready_condition
+from sluice.api.body import Body
+from sluice.api.objects import Key, clusters_of, ready_condition
 from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import KafkaSession, is_denied
 from sluice.kafka.admin.client import KafkaAdmin

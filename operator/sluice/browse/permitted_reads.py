@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from sluice.api.objects import Body, Key
+from sluice.api.body import Body
+from sluice.api.objects import Key
 from sluice.browse.session import BrowseError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError

@@ -8,6 +8,7 @@ from collections.abc import Awaitable
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Final
 
+from sluice.api.body import status_of
 from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import KafkaSession, is_denied
 from sluice.journal.internal_topic import InternalTopic
@@ -182,7 +183,7 @@ class MarkSources:
 
     def _list_statuses(self) -> list[Json]:
         """The statuses of the ConsumerGroups that consume the topic."""
-        statuses = [body.get("status") or {} for body in self._objects["ConsumerGroup"]]
+        statuses = [status_of(body) for body in self._objects["ConsumerGroup"]]
         return [status for status in statuses if self._topic.id in status.get("topicIds", {}).values()]
 
     def _place_statuses(self, placer: MarkPlacer, placed: set[str]) -> list[TimelineMark]:

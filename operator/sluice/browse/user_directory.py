@@ -9,7 +9,8 @@ from contextlib import suppress
 from typing import Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body, Key, clusters_of, ready_condition
+from sluice.api.body import Body, spec_of
+from sluice.api.objects import Key, clusters_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.browse.credentials import UserCredentials, read_user_secret
 from sluice.browse.session import NoRouteError, NoUserError
@@ -106,7 +107,7 @@ async def read_user_directory(kube: Kube, namespace: str, cluster: Key) -> UserD
     is_external = False
     if not all(body["spec"].get("acls") for body in bodies):  # it matters only for Users without ACLs
         with suppress(ForbiddenError):  # then such a User has to be named
-            is_external = "external" in ((await kube.get(API_VERSION, *cluster) or {}).get("spec") or {})
+            is_external = "external" in spec_of(await kube.get(API_VERSION, *cluster) or {})
     return UserDirectory(kube, bodies, is_external=is_external)
 
 

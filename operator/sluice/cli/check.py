@@ -12,7 +12,8 @@ from typing import Any, Final
 import typer
 
 from sluice.api.base import API_VERSION, GROUP
-from sluice.api.objects import KINDS, Body, Key
+from sluice.api.body import Body
+from sluice.api.objects import KINDS, Key
 from sluice.cli.kubectl_documents import list_items
 from sluice.cli.manifest_files import DocumentPlace, ManifestFiles, read_manifests
 from sluice.cli.printing import INCOMPLETE, format_output

@@ -7,7 +7,8 @@ from collections.abc import Sequence
 import typer
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import Body, Cluster
+from sluice.api.body import Body, metadata_of
+from sluice.api.objects import Cluster
 from sluice.api.placement import REBALANCE_ANNOTATION, Transfer
 from sluice.api.rebalance_request import BalanceBy, RebalanceRequest
 from sluice.cli.cluster_rebalance_preview import check_options, request_preview
@@ -93,7 +94,7 @@ def explain_needless_rebalance(cluster: Cluster) -> str | None:
 
 def is_requested_by_manifest(cluster: Body) -> bool:
     """Whether the rebalance annotation was applied, so that a GitOps tool would put its old value back."""
-    metadata = cluster.get("metadata") or {}
+    metadata = metadata_of(cluster)
     applied = (metadata.get("annotations") or {}).get("kubectl.kubernetes.io/last-applied-configuration", "")
     return f'"{REBALANCE_ANNOTATION}":' in applied or any(
         f"f:{REBALANCE_ANNOTATION}" in entry.get("fieldsV1", {}).get("f:metadata", {}).get("f:annotations", {})

@@ -8,7 +8,8 @@ from contextlib import suppress
 from typing import Final
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
-from sluice.api.objects import Body, Cluster, find_condition
+from sluice.api.body import Body, annotations_of
+from sluice.api.objects import Cluster, find_condition
 from sluice.api.rebalance_request import PREVIEW_ANNOTATION, RebalanceRequest
 from sluice.cli.kubernetes import annotate_resource, new_request_token
 from sluice.cli.progress import ProgressBar
@@ -112,4 +113,4 @@ async def _withdraw(kube: Kube, cluster: Cluster, token: str) -> bool:
 
 
 def _read_token(body: Body | None) -> str | None:
-    return (((body or {}).get("metadata") or {}).get("annotations") or {}).get(PREVIEW_ANNOTATION)
+    return annotations_of(body).get(PREVIEW_ANNOTATION)

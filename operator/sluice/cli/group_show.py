@@ -18,10 +18,11 @@ from typing import TYPE_CHECKING, Any, Final
 import typer
 
 from sluice.api.base import API_VERSION, ConditionType
+from sluice.api.body import Body
 from sluice.api.group import ConsumerGroupStatus
 from sluice.api.group_dead_letters import DeadLettersReport
 from sluice.api.group_lag import REPORT_ANNOTATION, LagReport, MembershipStatus
-from sluice.api.objects import Body, ConsumerGroup, Key, cluster_key, find_condition, parse
+from sluice.api.objects import ConsumerGroup, Key, cluster_key, find_condition, parse
 from sluice.api.reasons import Reason
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes

@@ -9,6 +9,7 @@ from typing import Any, Final
 import typer
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, Condition, ConditionType
+from sluice.api.body import status_of
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, cluster_key, clusters_of
 from sluice.api.reasons import Reason
@@ -104,7 +105,7 @@ def _rewind_snapshots(group: ConsumerGroup, jobs: Iterable[Mapping[str, Any]]) -
         name
         for job in jobs
         if (job["spec"].get("rewind") or {}).get("group") == group_id(group) and cluster in clusters_of(job)
-        if (name := ((job.get("status") or {}).get("rewind") or {}).get("snapshot"))
+        if (name := (status_of(job).get("rewind") or {}).get("snapshot"))
     ]
 
 

@@ -10,7 +10,8 @@ from datetime import UTC, datetime
 from typing import Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import KINDS, Body, Key, clusters_of, key_of, ready_condition
+from sluice.api.body import Body, status_of
+from sluice.api.objects import KINDS, Key, clusters_of, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.browse.listings_groups import read_group_rows
@@ -187,7 +188,7 @@ def _format_advice(cluster: Body) -> Iterator[str]:
 
 async def _read_ca_expiry(kube: Kube, cluster: Body) -> datetime | None:
     """The end of the CA that clients trust, from its public Secret, where the status doesn't have it."""
-    status = cluster.get("status") or {}
+    status = status_of(cluster)
     if "keys" not in status and "caSecretName" in status:
         from sluice.kube.pki import certificate_expiry  # late: it loads cryptography
 

@@ -14,8 +14,9 @@ from typing import Final
 import typer
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import Body
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
-from sluice.api.objects import Body, DeletedTopic, Topic, cluster_key, parse, ready_condition
+from sluice.api.objects import DeletedTopic, Topic, cluster_key, parse, ready_condition
 from sluice.api.reasons import Reason
 from sluice.cli.kubernetes import annotate_resource, with_kubernetes
 from sluice.cli.printing import format_output

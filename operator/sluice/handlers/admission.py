@@ -14,9 +14,9 @@ from typing import Any, Final
 import kopf
 
 from sluice.api.base import GROUP, REQUESTED_BY
+from sluice.api.body import annotations_of, status_of
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.plan.admission_of_request_annotations import annotations_of
 from sluice.plan.admission_verdict import AdmissionVerdict
 
 INVALID: Final = 422
@@ -90,7 +90,7 @@ async def is_allowed(kube: Kube, userinfo: Mapping[str, Any], attributes: Review
             f" changed. Try again: {why}",
             code=_UNKNOWN,
         ) from error
-    return bool((answer.get("status") or {}).get("allowed"))
+    return bool(status_of(answer).get("allowed"))
 
 
 def keep_annotation(body: Mapping[str, Any], patch: MutableMapping[str, Any], name: str, value: str | None) -> None:

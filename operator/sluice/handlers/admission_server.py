@@ -17,6 +17,7 @@ import aiohttp.web
 import kopf
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import status_of
 from sluice.api.objects import KINDS, key_of
 from sluice.handlers.admission import INVALID
 from sluice.handlers.kinds import validate
@@ -142,7 +143,7 @@ async def note_deletion(memo: Any, request: Mapping[str, Any]) -> list[str]:
         return list(memo.edge.deletion_warnings(key))
     now = datetime.now(UTC)
     user = (request.get("userInfo") or {}).get("username", "")
-    recorded = (old.get("status") or {}).get("deletion") or {}
+    recorded = status_of(old).get("deletion") or {}
     is_recorded = recorded.get("by") == user and now - datetime.fromisoformat(recorded["at"]) < _SAME_REQUEST
     has_version_precondition = ((request.get("options") or {}).get("preconditions") or {}).get("resourceVersion")
     if request.get("dryRun") or is_recorded or has_version_precondition:

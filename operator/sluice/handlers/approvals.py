@@ -9,6 +9,7 @@ from typing import Any
 import kopf
 
 from sluice.api.base import GROUP, REQUESTED_BY, VERSION
+from sluice.api.body import annotations_of, spec_of, status_of
 from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.erasure import ERASURE
 from sluice.api.kind import Kind
@@ -23,7 +24,7 @@ from sluice.handlers.admission import (
     require_verb,
 )
 from sluice.kube.client import Kube
-from sluice.plan.admission_of_request_annotations import annotations_of, find_effective_claims, review_claims
+from sluice.plan.admission_of_request_annotations import find_effective_claims, review_claims
 from sluice.plan.approval import (
     APPROVED_BY,
     GLASS_BROKEN_BY,
@@ -97,7 +98,7 @@ async def check_approver(
     user = userinfo.get("username", "")
     before = annotations_of(old)
     requester = before.get(REQUESTED_BY) if old else user
-    current_plan_hash = plan_hash((old or {}).get("status") or {})
+    current_plan_hash = plan_hash(status_of(old or {}))
     records = {name: before.get(name) for name in (APPROVED_BY, GLASS_BROKEN_BY)}
     enforce_verdict(review_claims(body, old, of), warnings)
     for verb, text in find_effective_claims(body, old, of).items():
@@ -148,4 +149,4 @@ async def guard_restore(body: kopf.Body, patch: kopf.Patch, memo: Any, **kwargs:
 
 
 def _get_restore_from(cluster: Mapping[str, Any] | None) -> object:
-    return ((cluster or {}).get("spec") or {}).get("restoreFrom")
+    return spec_of(cluster or {}).get("restoreFrom")

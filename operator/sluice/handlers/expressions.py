@@ -12,7 +12,8 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
-from sluice.api.objects import Body, Key, key_of
+from sluice.api.body import Body, spec_of
+from sluice.api.objects import Key, key_of
 from sluice.api.reading import read
 from sluice.api.replay import ReplayJobSpec
 from sluice.engine.replay.planning.expression_checks import check_with_registry, find_topics_with_schemas
@@ -42,7 +43,7 @@ async def admit_expressions(
     the Topic.
     """
     try:
-        spec, unknown = read(ReplayJobSpec, body.get("spec") or {})
+        spec, unknown = read(ReplayJobSpec, spec_of(body))
     except ValidationError:  # `list_refusals` reports it
         return [], []
     if unknown or not has_expressions(spec) or "deletionTimestamp" in body["metadata"]:

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.objects import KINDS, Key, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import call_in_chunks
@@ -25,7 +26,6 @@ _OWNERS: Final = {CLUSTER if kind == "MessagingCluster" else owner_label(kind): 
 """Kinds by the label that names an object's owner."""
 _SETTLE: Final = 0.2
 """Seconds for which events of owned objects are gathered: one change of a pod is often several events."""
-Body = Mapping[str, Any]
 
 _CLUSTER_SETTINGS: Final = (
     "external",
@@ -136,7 +136,7 @@ def reachability_fields(cluster: Body | None) -> object:
     """The fields of a cluster that decide whether, and how, other objects can use it."""
     if cluster is None:
         return None
-    nodes = [(node.get("name"), node.get("ready")) for node in _status(cluster).get("nodes") or ()]
+    nodes = [(node.get("name"), node.get("ready")) for node in status_of(cluster).get("nodes") or ()]
     return _terms_of_use(cluster), ready_condition(cluster).get("status"), nodes
 
 
@@ -147,8 +147,8 @@ def access_fields(cluster: Body | None) -> object:
     """
     if cluster is None:
         return None
-    spec = cluster.get("spec") or {}
-    status = _status(cluster)
+    spec = spec_of(cluster)
+    status = status_of(cluster)
     ready = ready_condition(cluster)
     if spec.get("external") is not None:
         return _terms_of_use(cluster), ready.get("status")
@@ -174,7 +174,7 @@ def access_fields(cluster: Body | None) -> object:
 
 def is_settled(user: Body) -> bool:
     """Whether a User waits for no broker: it is ready, and has no previous login whose use brokers must report."""
-    return ready_condition(user).get("status") == "True" and not _status(user).get("formerLogins")
+    return ready_condition(user).get("status") == "True" and not status_of(user).get("formerLogins")
 
 
 def is_read_by_users(cluster: str, secret: str) -> bool:
@@ -183,13 +183,9 @@ def is_read_by_users(cluster: str, secret: str) -> bool:
 
 
 def _terms_of_use(cluster: Body) -> object:
-    spec = cluster.get("spec") or {}
-    logins = _status(cluster).get("logins") and [spec.get("maintenanceWindows")]
+    spec = spec_of(cluster)
+    logins = status_of(cluster).get("logins") and [spec.get("maintenanceWindows")]
     issuers = [listener["oidc"] for listener in spec.get("listeners") or () if "oidc" in listener]
     settings = [spec.get(name) for name in _CLUSTER_SETTINGS]
     # A standby can be ready before and after its promotion, so its conditions don't show that change.
     return settings, logins, issuers, reports_standby(cluster), "deletionTimestamp" in cluster["metadata"]
-
-
-def _status(body: Body) -> Body:
-    return body.get("status") or {}

@@ -8,7 +8,8 @@ from typing import Any, assert_never
 import kopf
 
 from sluice.api.base import GROUP, VERSION
-from sluice.api.objects import KINDS, Body
+from sluice.api.body import Body
+from sluice.api.objects import KINDS
 from sluice.engine.cluster.encryption import check_encryption
 from sluice.engine.cluster.pod_templates import list_template_trials, run_template_trials
 from sluice.engine.cluster.zones import check_zones

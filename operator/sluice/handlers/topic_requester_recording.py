@@ -8,9 +8,9 @@ from typing import Any
 import kopf
 
 from sluice.api.base import GROUP, VERSION
+from sluice.api.body import annotations_of
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
 from sluice.handlers.admission import keep_annotation
-from sluice.plan.admission_of_request_annotations import annotations_of
 from sluice.plan.topic.requesters import CONFIRMED_BY, record_confirmations
 
 

@@ -10,6 +10,7 @@ import kopf
 
 from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION
 from sluice.api.base import GROUP, VERSION
+from sluice.api.body import annotations_of
 from sluice.api.certificates import Subject
 from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.api.node_audit import DRAIN_BY
@@ -19,7 +20,7 @@ from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, DELETE_STRAY_BY
 from sluice.handlers.admission import FORBIDDEN, ReviewedAction, enforce_verdict, is_allowed, keep_annotation
 from sluice.kube.client import Kube
-from sluice.plan.admission_of_request_annotations import annotations_of, find_secret_to_authorize, review_key_requests
+from sluice.plan.admission_of_request_annotations import find_secret_to_authorize, review_key_requests
 from sluice.plan.cluster.node_requests.admission import review_node_requests
 from sluice.plan.cluster.node_requests.audit import record_drain_requesters
 from sluice.plan.replicas.rebalance_admission import review_rebalance_request

@@ -20,13 +20,13 @@ from kubernetes.aio.config.kube_config import KUBE_CONFIG_DEFAULT_LOCATION, Kube
 from multidict import CIMultiDict
 
 from sluice.api.base import API_VERSION, FIELD_MANAGER
+from sluice.api.body import MutableBody, metadata_of
 from sluice.api.objects import KINDS
 from sluice.kube.compare import needs_apply
 from sluice.kube.connections import KubeConnections, impersonation_headers
 from sluice.kube.errors import AlreadyExistsError, NotFoundError, UnavailableError, classify_api_error
 from sluice.proxies import describe_proxy_error, proxy_for
 
-Body = dict[str, Any]
 Query = Mapping[str, str] | Sequence[tuple[str, str]]
 
 _TIMEOUT: Final = aiohttp.ClientTimeout(total=30)
@@ -74,7 +74,7 @@ PLURALS: Final[dict[str, tuple[str, bool]]] = {
 class ObjectListing(NamedTuple):
     """The objects of a LIST, and its resource version: any other object was deleted by then, or is newer."""
 
-    bodies: list[Body]
+    bodies: list[MutableBody]
     version: int
 
 
@@ -179,7 +179,7 @@ class Kube:
         twin._fence = fence
         return twin
 
-    async def get(self, api_version: str, kind: str, namespace: str | None, name: str) -> Body | None:
+    async def get(self, api_version: str, kind: str, namespace: str | None, name: str) -> MutableBody | None:
         """The object, or None if there is none."""
         try:
             return await self._request("GET", kind, path_of(api_version, kind, namespace, name))
@@ -188,7 +188,7 @@ class Kube:
 
     async def list(
         self, api_version: str, kind: str, namespace: str | None = None, labels: Mapping[str, str] | None = None
-    ) -> list[Body]:
+    ) -> list[MutableBody]:
         """All objects, of one namespace or of all, that have the labels (value ``*``: the label with any value)."""
         return (await self.listing(api_version, kind, namespace, labels)).bodies
 
@@ -199,7 +199,7 @@ class Kube:
         namespace: str | None = None,
         labels: Mapping[str, str] | None = None,
         *,
-        keep: Callable[[Body], Body] = lambda body: body,
+        keep: Callable[[MutableBody], MutableBody] = lambda body: body,
         fields: Mapping[str, str] | None = None,
     ) -> ObjectListing:
         """List objects page by page, and return them with the list's resource version.
@@ -221,7 +221,7 @@ class Kube:
                 return ObjectListing(bodies, version_of(page["metadata"]))
             query["continue"] = token
 
-    async def create(self, body: Mapping[str, Any], *, dry_run: bool = False) -> Body:
+    async def create(self, body: Mapping[str, Any], *, dry_run: bool = False) -> MutableBody:
         """Create the object. Sluice's own kinds are validated strictly, so that no unknown field is silently dropped.
 
         With ``dry_run``, the API server only validates the object, strictly.
@@ -238,7 +238,7 @@ class Kube:
             query["fieldValidation"] = "Strict"
         return await self._request("POST", body["kind"], self._path(body, named=False), query=query, body=body)
 
-    async def apply(self, body: Mapping[str, Any]) -> Body:
+    async def apply(self, body: Mapping[str, Any]) -> MutableBody:
         """Server-side apply, forced: take over the fields in ``body``, and remove those that it no longer has."""
         self._fence()
         query = {"fieldManager": self._manager, "force": "true"}
@@ -266,7 +266,7 @@ class Kube:
         *,
         subresource: str | None = None,
         dry_run: bool = False,
-    ) -> Body:
+    ) -> MutableBody:
         """JSON merge patch (RFC 7386). ``metadata.uid`` and ``metadata.resourceVersion`` in it are preconditions.
 
         With ``dry_run``, the API server only returns the object as it would store it.
@@ -301,7 +301,7 @@ class Kube:
             ConflictError: the object's UID isn't ``uid``, or it has changed since ``resource_version``.
         """
         self._fence()
-        options: Body = {"propagationPolicy": "Background"}
+        options: MutableBody = {"propagationPolicy": "Background"}
         expected = {"uid": uid, "resourceVersion": resource_version}
         if preconditions := {name: value for name, value in expected.items() if value is not None}:
             options["preconditions"] = preconditions
@@ -321,7 +321,7 @@ class Kube:
             return set()
         return {resource["kind"] for resource in resources.get("resources") or ()}
 
-    async def schemas(self, api_version: str) -> dict[str, Body]:
+    async def schemas(self, api_version: str) -> dict[str, MutableBody]:
         """Schemas of the kinds that the API server serves in this version of a group, by kind."""
         document = await self._request("GET", "OpenAPI", f"/openapi/v3/apis/{api_version}")
         return {
@@ -330,7 +330,7 @@ class Kube:
             for entry in schema.get("x-kubernetes-group-version-kind") or ()
         }
 
-    async def version(self) -> Body:
+    async def version(self) -> MutableBody:
         """The version information of the API server."""
         return await self._request("GET", "Version", "/version")
 
@@ -376,7 +376,7 @@ class Kube:
             async with stream:
                 yield stream
 
-    async def create_if_absent(self, body: Mapping[str, Any]) -> tuple[Body, bool]:
+    async def create_if_absent(self, body: Mapping[str, Any]) -> tuple[MutableBody, bool]:
         """Create the object, or read it if it exists; return the object, and whether this call created it."""
         meta = body["metadata"]
         while True:
@@ -388,7 +388,7 @@ class Kube:
                     return existing, False
 
     def _path(self, body: Mapping[str, Any], *, named: bool = True) -> str:
-        meta = body.get("metadata") or {}
+        meta = metadata_of(body)
         return path_of(body["apiVersion"], body["kind"], meta.get("namespace"), meta["name"] if named else None)
 
     async def _text(self, kind: str, path: str, query: Query = ()) -> str:
@@ -403,8 +403,10 @@ class Kube:
         query: Query = (),
         body: Mapping[str, Any] | None = None,
         content: str = "application/json",
-    ) -> Body:
-        result: Body = orjson.loads(await self._answer(verb, kind, path, query=query, body=body, content=content))
+    ) -> MutableBody:
+        result: MutableBody = orjson.loads(
+            await self._answer(verb, kind, path, query=query, body=body, content=content)
+        )
         return result
 
     async def _answer(

@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 from enum import Enum
 from typing import Any, Final
 
+from sluice.api.body import spec_of
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError, ConflictError, KubeError, NotFoundError
 
@@ -173,7 +174,7 @@ class Elector:
         if lease is None:
             return None
         self._note(lease)
-        spec = lease.get("spec") or {}
+        spec = spec_of(lease)
         return ObservedLease(
             holder=spec.get("holderIdentity") or "",
             version=self._version,

@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from sluice.api.base import GROUP
-from sluice.manifests.metadata import Body, secret
+from sluice.api.body import MutableBody
+from sluice.manifests.metadata import secret
 from sluice.manifests.pods import container_of
 from sluice.manifests.workers import WORKER_CONTAINER, WorkerObjects
 
@@ -27,7 +28,7 @@ GRANT_VERSION: Final = f"{GROUP}/grant-version"
 """Annotation of a worker's pod. A change makes its kubelet deliver the Secret at once."""
 
 
-def grant_secret(objects: WorkerObjects, archive_id: str, amendments: int, grant: bytes) -> Body:
+def grant_secret(objects: WorkerObjects, archive_id: str, amendments: int, grant: bytes) -> MutableBody:
     """The Secret with a serialized grant, which is renewed in place."""
     meta = objects.meta(objects.grant)
     meta["labels"] = {**meta["labels"], ARCHIVE_ID: archive_id}
@@ -35,7 +36,7 @@ def grant_secret(objects: WorkerObjects, archive_id: str, amendments: int, grant
     return secret(meta, {}) | {"data": {GRANT_FILE: b64encode(grant).decode()}}
 
 
-def archive_access_secret(objects: WorkerObjects, archive_id: str, files: Mapping[str, str]) -> Body:
+def archive_access_secret(objects: WorkerObjects, archive_id: str, files: Mapping[str, str]) -> MutableBody:
     """The Secret with which a restore's workers open the archive, which is updated in place."""
     meta = objects.meta(objects.archive_access)
     meta["labels"] = {**meta["labels"], ARCHIVE_ID: archive_id}
@@ -43,12 +44,12 @@ def archive_access_secret(objects: WorkerObjects, archive_id: str, files: Mappin
     return secret(meta, files)
 
 
-def mount_grant(job: Body, objects: WorkerObjects) -> None:
+def mount_grant(job: MutableBody, objects: WorkerObjects) -> None:
     """Give the workers of a Kubernetes Job their grant."""
     _mount_secret(job, objects.grant, _GRANT_FOLDER, ["--grant", f"{_GRANT_FOLDER}/{GRANT_FILE}"])
 
 
-def mount_archive_access(job: Body, objects: WorkerObjects) -> None:
+def mount_archive_access(job: MutableBody, objects: WorkerObjects) -> None:
     """Give the workers of a Kubernetes Job the root key and the bucket's credentials."""
     _mount_secret(job, objects.archive_access, _ARCHIVE_FOLDER, [_ARCHIVE_OPTION, _ARCHIVE_FOLDER])
 
@@ -58,7 +59,7 @@ def has_archive_access(job: Mapping[str, Any]) -> bool:
     return _ARCHIVE_OPTION in (container_of(job, WORKER_CONTAINER).get("command") or ())
 
 
-def _mount_secret(job: Body, name: str, folder: str, option: list[str]) -> None:
+def _mount_secret(job: MutableBody, name: str, folder: str, option: list[str]) -> None:
     """Only an optional volume loses the files of a deleted Secret."""
     volume = folder.lstrip("/")
     source = {"secretName": name, "defaultMode": 0o440, "optional": True}

@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from sluice.api.base import GROUP
-from sluice.manifests.metadata import Body, secret
+from sluice.api.body import MutableBody
+from sluice.manifests.metadata import secret
 from sluice.manifests.pods import container_of
 from sluice.manifests.workers import (
     PLAN_FILE,
@@ -30,7 +31,7 @@ def topics_secret_name(objects: WorkerObjects) -> str:
     return f"{objects.secret}-topics"
 
 
-def topics_secret(objects: WorkerObjects, topics: bytes) -> Body:
+def topics_secret(objects: WorkerObjects, topics: bytes) -> MutableBody:
     """The Secret that the writer reads again while it runs."""
     return secret(objects.meta(topics_secret_name(objects)), {}) | {"data": {TOPICS_FILE: b64encode(topics).decode()}}
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.api.company_pki import IssuerReference
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Cluster
 from sluice.manifests import labels
-from sluice.manifests.metadata import Body, metadata, secret
+from sluice.manifests.metadata import metadata, secret
 
 API_VERSION: Final = "cert-manager.io/v1"
 KIND: Final = "Certificate"
@@ -17,7 +18,7 @@ ISSUED_PART: Final = "issued"
 _LONGEST_COMMON_NAME: Final = 64
 
 
-def listener_certificate_fields(hosts: Sequence[str], addresses: Sequence[str], duration: str | None) -> Body:
+def listener_certificate_fields(hosts: Sequence[str], addresses: Sequence[str], duration: str | None) -> MutableBody:
     """Fields of a listener's Certificate. The first host that fits is its common name, which some issuers require."""
     common_name = next((host for host in hosts if len(host) <= _LONGEST_COMMON_NAME), None)
     fields: dict[str, Any] = {"commonName": common_name, "dnsNames": sorted(hosts), "ipAddresses": sorted(addresses)}
@@ -28,7 +29,7 @@ def listener_certificate_fields(hosts: Sequence[str], addresses: Sequence[str], 
     }
 
 
-def ca_certificate_fields(common_name: str, duration: str | None) -> Body:
+def ca_certificate_fields(common_name: str, duration: str | None) -> MutableBody:
     """Fields of a CA's Certificate."""
     return {
         "isCA": True,
@@ -39,7 +40,7 @@ def ca_certificate_fields(common_name: str, duration: str | None) -> Body:
     }
 
 
-def certificate(cluster: Cluster, name: str, issuer: IssuerReference, fields: Body) -> Body:
+def certificate(cluster: Cluster, name: str, issuer: IssuerReference, fields: MutableBody) -> MutableBody:
     """A cert-manager Certificate with a Secret of the same name, labelled so that the operator sees each renewal."""
     spec = {
         "secretName": name,
@@ -50,7 +51,7 @@ def certificate(cluster: Cluster, name: str, issuer: IssuerReference, fields: Bo
     return {"apiVersion": API_VERSION, "kind": KIND, "metadata": _metadata(cluster, name), "spec": spec}
 
 
-def empty_secret(cluster: Cluster, name: str) -> Body:
+def empty_secret(cluster: Cluster, name: str) -> MutableBody:
     """An empty TLS Secret for cert-manager to fill. Creating it first reveals a name clash: cert-manager overwrites."""
     return secret(_metadata(cluster, name), {"tls.crt": "", "tls.key": ""}) | {"type": "kubernetes.io/tls"}
 
@@ -60,7 +61,7 @@ def certificate_labels(cluster: Cluster) -> dict[str, str]:
     return labels.retained_labels(labels.cluster_labels(cluster.name)) | {labels.PART: ISSUED_PART}
 
 
-def _metadata(cluster: Cluster, name: str) -> Body:
+def _metadata(cluster: Cluster, name: str) -> MutableBody:
     return metadata(name, cluster.namespace, certificate_labels(cluster), owner=cluster.owner_reference())
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.manifests import labels
-from sluice.manifests.metadata import Body
 
 CLIENT_CONTAINER: Final = "client"
 CLIENT_LABEL: Final = "sluice-client"
@@ -51,7 +51,9 @@ def client_command_line(command: Sequence[str], unreachable: str) -> list[str]:
     return ["bash", "-c", _START, "client", _TOOL, unreachable, *command]
 
 
-def client_job(name: str, namespace: str, secret: str, image: str, pull_secrets: Sequence[Body], seconds: int) -> Body:
+def client_job(
+    name: str, namespace: str, secret: str, image: str, pull_secrets: Sequence[MutableBody], seconds: int
+) -> MutableBody:
     """Build the Job. Kubernetes deletes it with its pod after ``seconds``, if nobody else has."""
     marks = {labels.NAME: CLIENT_LABEL, labels.INSTANCE: name}
     container = {

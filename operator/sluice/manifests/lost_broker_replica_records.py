@@ -12,8 +12,9 @@ import zlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from sluice.api.body import MutableBody, labels_of
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, make_config_map, metadata
+from sluice.manifests.metadata import make_config_map, metadata
 
 PART: Final = "placements"
 _KEY: Final = "placements"
@@ -26,7 +27,7 @@ Topics = Mapping[str, Mapping[int, Sequence[int]]]
 
 def placements_record(
     cluster: str, namespace: str, broker: int, placements: Topics, owner: Mapping[str, Any] | None
-) -> Body:
+) -> MutableBody:
     """ConfigMap with the replicas of each partition that a broker had."""
     marks = {**labels.cluster_labels(cluster), labels.NODE_ID: str(broker), labels.PART: PART}
     text = json.dumps(
@@ -45,7 +46,7 @@ def placements_record(
 
 def recorded_broker(body: Mapping[str, Any]) -> int | None:
     """Id of the broker whose previous replicas a ConfigMap records; None for any other ConfigMap."""
-    marks = body["metadata"].get("labels") or {}
+    marks = labels_of(body)
     known = marks.get(labels.PART) == PART and str(marks.get(labels.NODE_ID, "")).isdigit()
     return int(marks[labels.NODE_ID]) if known else None
 

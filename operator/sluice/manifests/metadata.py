@@ -7,7 +7,7 @@ import binascii
 from collections.abc import Mapping
 from typing import Any
 
-Body = dict[str, Any]
+from sluice.api.body import MutableBody
 
 
 def metadata(
@@ -17,9 +17,9 @@ def metadata(
     *,
     owner: Mapping[str, Any] | None = None,
     annotations: Mapping[str, str] | None = None,
-) -> Body:
+) -> MutableBody:
     """``metadata`` of an object; with ``owner``, Kubernetes deletes it together with its owner."""
-    built: Body = {"name": name, "namespace": namespace, "labels": dict(labels)}
+    built: MutableBody = {"name": name, "namespace": namespace, "labels": dict(labels)}
     if annotations:
         built["annotations"] = dict(annotations)
     if owner is not None:
@@ -27,13 +27,13 @@ def metadata(
     return built
 
 
-def make_config_map(meta: Body, data: Mapping[str, str], *, immutable: bool = False) -> Body:
+def make_config_map(meta: MutableBody, data: Mapping[str, str], *, immutable: bool = False) -> MutableBody:
     """Build a ConfigMap."""
     frozen = {"immutable": True} if immutable else {}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, **frozen, "data": dict(data)}
 
 
-def secret(meta: Body, data: Mapping[str, str], *, immutable: bool = False) -> Body:
+def secret(meta: MutableBody, data: Mapping[str, str], *, immutable: bool = False) -> MutableBody:
     """A Secret with text values."""
     body = {"apiVersion": "v1", "kind": "Secret", "metadata": meta, "type": "Opaque", "data": encode_secret_data(data)}
     return {**body, "immutable": True} if immutable else body

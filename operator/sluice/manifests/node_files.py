@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, Protocol
 
+from sluice.api.body import MutableBody
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, make_config_map, metadata, secret
+from sluice.manifests.metadata import make_config_map, metadata, secret
 from sluice.manifests.node import Node
 
 CONFIG_PART: Final = "config"
@@ -28,7 +29,7 @@ class PemPair(Protocol):
         """The private key, as PEM."""
 
 
-def config_map(node: Node, properties: str, owner: Mapping[str, Any], *, named_after: str | None = None) -> Body:
+def config_map(node: Node, properties: str, owner: Mapping[str, Any], *, named_after: str | None = None) -> MutableBody:
     """ConfigMap with ``server.properties``.
 
     Args:
@@ -48,7 +49,7 @@ def tls_secret(
     clients_ca_pem: str,
     owner: Mapping[str, Any],
     quorum_ca_pem: str = "",
-) -> Body:
+) -> MutableBody:
     """The immutable Secret with a node's key and certificate, and the CAs of other nodes and of clients.
 
     ``quorum_ca_pem`` has CAs that the node trusts in advance, since they will soon sign the controllers' connections.
@@ -67,12 +68,14 @@ def without_quorum_ca(files: Mapping[str, str]) -> dict[str, str]:
     return rest | {"cluster-ca.pem": files["cluster-ca.pem"].removesuffix(f"\n{files[_QUORUM_CA]}")}
 
 
-def quorum_secret(node: Node, pair: PemPair, trusted_pem: str, owner: Mapping[str, Any]) -> Body:
+def quorum_secret(node: Node, pair: PemPair, trusted_pem: str, owner: Mapping[str, Any]) -> MutableBody:
     """The immutable Secret with a node's keystore and CAs for the controller quorum, without its listeners' files."""
     return _immutable(node, {"keystore.pem": keystore(pair), "cluster-ca.pem": trusted_pem}, owner)
 
 
-def listeners_secret(node: Node, files: Mapping[str, str], notes: Mapping[str, str], owner: Mapping[str, Any]) -> Body:
+def listeners_secret(
+    node: Node, files: Mapping[str, str], notes: Mapping[str, str], owner: Mapping[str, Any]
+) -> MutableBody:
     """Secret with the files that a broker reloads while it runs."""
     name, marks = names.listeners_secret(node.name), _labels(node, LISTENERS_PART)
     return secret(metadata(name, node.namespace, marks, owner=owner, annotations=notes), files)
@@ -92,7 +95,7 @@ def _keystore(key_pem: str, cert_pem: str) -> str:
     return f"{key_pem.strip()}\n{cert_pem.strip()}\n"
 
 
-def _immutable(node: Node, data: Mapping[str, str], owner: Mapping[str, Any]) -> Body:
+def _immutable(node: Node, data: Mapping[str, str], owner: Mapping[str, Any]) -> MutableBody:
     name = names.tls_secret(node.name, names.content_hash(data))
     return secret(metadata(name, node.namespace, _labels(node, TLS_PART), owner=owner), data, immutable=True)
 

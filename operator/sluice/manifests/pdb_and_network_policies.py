@@ -6,9 +6,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from typing import Any, Final, NamedTuple
 
+from sluice.api.body import MutableBody
 from sluice.api.kubernetes import NetworkPolicyPeer
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, metadata
+from sluice.manifests.metadata import metadata
 
 _NAMESPACE: Final = "kubernetes.io/metadata.name"
 """Label that Kubernetes itself gives to each namespace."""
@@ -32,7 +33,7 @@ class PortRule(NamedTuple):
 
 def disruption_budget(
     cluster: str, namespace: str, owner: Mapping[str, Any], *, evictable: bool, unprotected: Collection[int] = ()
-) -> Body:
+) -> MutableBody:
     """Build the PodDisruptionBudget that allows evicting one Kafka node at a time, and none unless ``evictable``.
 
     ``unprotected`` has the ids of nodes that the budget leaves out.
@@ -71,8 +72,8 @@ def network_policy(
     owner: Mapping[str, Any],
     operator_peers: Sequence[NetworkPolicyPeer] = (),
     separate_rules: Mapping[int, PortRule] | None = None,
-    kept_rules: Mapping[int, Body] | None = None,
-) -> Body:
+    kept_rules: Mapping[int, MutableBody] | None = None,
+) -> MutableBody:
     """Build the NetworkPolicy that controls who may connect to a cluster's Kafka nodes.
 
     Only Kafka nodes and the operator may use the internal ports, and everybody may use the metrics port.
@@ -96,7 +97,7 @@ def network_policy(
         OwnPods.OPERATOR: operators,
         OwnPods.NONE: [],
     }
-    for_clients: Body = {"ports": [_port(port) for port in client_ports]}
+    for_clients: MutableBody = {"ports": [_port(port) for port in client_ports]}
     if client_peers:
         for_clients["from"] = [*(peer.given() for peer in client_peers), *own_pods[OwnPods.ALL]]
     # A rule without ports would apply to all ports.
@@ -129,21 +130,21 @@ def network_policy(
     }
 
 
-def _list_copying_pods(namespace: str, allowed_namespaces: Sequence[str]) -> list[Body]:
+def _list_copying_pods(namespace: str, allowed_namespaces: Sequence[str]) -> list[MutableBody]:
     """The NetworkPolicy peers for Sluice's pods that copy records: archive writers, and restore and replay workers."""
-    archive_and_restore_pods: list[Body] = [
+    archive_and_restore_pods: list[MutableBody] = [
         {"podSelector": {"matchExpressions": [{"key": labels.owner_label(kind), "operator": "Exists"}]}}
         for kind in ("Archive", "MessagingCluster")  # an archive's writer, and the workers of a restore
     ]
-    worker_namespaces: Body = {"matchExpressions": [_in_one_of([namespace, *allowed_namespaces])]}
-    replay_workers: Body = {
+    worker_namespaces: MutableBody = {"matchExpressions": [_in_one_of([namespace, *allowed_namespaces])]}
+    replay_workers: MutableBody = {
         "namespaceSelector": {} if "*" in allowed_namespaces else worker_namespaces,
         "podSelector": {"matchExpressions": [{"key": labels.REPLAY_JOB, "operator": "Exists"}]},
     }
     return [*archive_and_restore_pods, replay_workers]
 
 
-def read_separate_rules(policy: Mapping[str, Any] | None) -> dict[int, Body]:
+def read_separate_rules(policy: Mapping[str, Any] | None) -> dict[int, MutableBody]:
     """The rules that single ports have in a stored `network_policy`, by port. They follow the rule for metrics."""
     separate, follows_metrics = {}, False
     for rule in (policy or {}).get("spec", {}).get("ingress") or ():
@@ -155,9 +156,9 @@ def read_separate_rules(policy: Mapping[str, Any] | None) -> dict[int, Body]:
     return separate
 
 
-def _in_one_of(namespaces: Iterable[str]) -> Body:
+def _in_one_of(namespaces: Iterable[str]) -> MutableBody:
     return {"key": _NAMESPACE, "operator": "In", "values": sorted(set(namespaces))}
 
 
-def _port(port: int) -> Body:
+def _port(port: int) -> MutableBody:
     return {"port": port, "protocol": "TCP"}

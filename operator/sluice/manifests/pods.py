@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.api.containers import OWN_PREFIX, OWN_VOLUMES, Container
 from sluice.api.pods import CommonPodTemplate, PodTemplate, WorkerPodTemplate
-from sluice.manifests.metadata import Body
 
 _UNPRIVILEGED: Final = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
 
@@ -21,9 +21,9 @@ def add_pull_secrets[TemplateT: CommonPodTemplate, Template: CommonPodTemplate](
     return template.model_copy(update={"image_pull_secrets": combined})
 
 
-def pod_template_fields(template: CommonPodTemplate) -> Body:
+def pod_template_fields(template: CommonPodTemplate) -> MutableBody:
     """The pod spec fields that the user's template sets, except affinity, for which there may be a default."""
-    pod_spec: Body = {}
+    pod_spec: MutableBody = {}
     if template.node_selector:
         pod_spec["nodeSelector"] = dict(template.node_selector)
     if template.tolerations:
@@ -40,7 +40,7 @@ def pod_template_fields(template: CommonPodTemplate) -> Body:
     return pod_spec
 
 
-def apply_security_contexts(pod: Body, container: Body, template: CommonPodTemplate) -> None:
+def apply_security_contexts(pod: MutableBody, container: MutableBody, template: CommonPodTemplate) -> None:
     """Put the user's security contexts over those of a pod and of its container; what isn't set stays."""
     if template.security_context is not None:
         pod["securityContext"] = {**pod["securityContext"], **template.security_context.given()}
@@ -50,7 +50,7 @@ def apply_security_contexts(pod: Body, container: Body, template: CommonPodTempl
         container["securityContext"] = {**present, **overrides, "capabilities": capabilities}
 
 
-def extend_pod(pod: Body, container: Body, template: PodTemplate) -> None:
+def extend_pod(pod: MutableBody, container: MutableBody, template: PodTemplate) -> None:
     """Add the user's volumes and containers to a pod of Kafka, whose ``container`` stays the first."""
     if template.automount_service_account_token is not None:
         pod["automountServiceAccountToken"] = template.automount_service_account_token
@@ -61,13 +61,13 @@ def extend_pod(pod: Body, container: Body, template: PodTemplate) -> None:
         pod["initContainers"] = [*map(_container, template.init_containers)]
 
 
-def env_variables(template: PodTemplate | WorkerPodTemplate) -> list[Body]:
+def env_variables(template: PodTemplate | WorkerPodTemplate) -> list[MutableBody]:
     """The user's environment variables."""
     return [variable.given() for variable in template.env]
 
 
-def _container(container: Container) -> Body:
-    body: Body = container.given()
+def _container(container: Container) -> MutableBody:
+    body: MutableBody = container.given()
     if container.security_context is None:
         body["securityContext"] = dict(_UNPRIVILEGED)
     return body

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body
 from sluice.manifests.statefulset import files_of, revision_of
 
 _KEPT: Final = ("name", "namespace", "labels", "ownerReferences")
@@ -27,7 +27,7 @@ class PreviousRevision:
     since: datetime
     design: str | None
     origin: str | None
-    template: Body
+    template: MutableBody
     worked: bool = True
     lagged: bool = False
 
@@ -61,8 +61,8 @@ def previous_revision(stateful_set: Mapping[str, Any]) -> PreviousRevision | Non
 
 
 def upgraded_revision(
-    target: Body, present: Mapping[str, Any], since: datetime, *, worked: bool = True, lagged: bool = False
-) -> Body:
+    target: MutableBody, present: Mapping[str, Any], since: datetime, *, worked: bool = True, lagged: bool = False
+) -> MutableBody:
     """Return the ``target`` StatefulSet with an annotation that stores the pod template for a rollback.
 
     That is the template of the ``present`` StatefulSet, unless it belongs to an unfinished upgrade. In that case the
@@ -84,13 +84,13 @@ def upgraded_revision(
     )
 
 
-def carry_previous(target: Body, present: Mapping[str, Any]) -> Body:
+def carry_previous(target: MutableBody, present: Mapping[str, Any]) -> MutableBody:
     """The ``target`` StatefulSet, with the rollback annotation of the ``present`` StatefulSet."""
     text = present["metadata"]["annotations"][labels.PREVIOUS_ANNOTATION]
     return _add_annotations(target, {labels.PREVIOUS_ANNOTATION: text})
 
 
-def mark_restarting(stateful_set: Body) -> Body:
+def mark_restarting(stateful_set: MutableBody) -> MutableBody:
     """The StatefulSet with the annotation that its node worked until a restart, and hasn't come back from it."""
     if is_restarting(stateful_set):
         return stateful_set
@@ -102,7 +102,7 @@ def is_restarting(stateful_set: Mapping[str, Any]) -> bool:
     return _annotation(stateful_set, labels.RESTARTING_ANNOTATION) is not None
 
 
-def rollback_revision(target: Body, previous: PreviousRevision, lasting: Collection[str] = ()) -> Body:
+def rollback_revision(target: MutableBody, previous: PreviousRevision, lasting: Collection[str] = ()) -> MutableBody:
     """The StatefulSet that rolls a node back to its ``previous`` pod template.
 
     It mounts the TLS Secret of ``target``, unless its previous TLS Secret is one of ``lasting``.
@@ -110,7 +110,7 @@ def rollback_revision(target: Body, previous: PreviousRevision, lasting: Collect
     return _with_template(target, previous.template, previous.design, previous.origin, lasting)
 
 
-def kept_revision(target: Body, present: Body, lasting: Collection[str] = ()) -> Body:
+def kept_revision(target: MutableBody, present: MutableBody, lasting: Collection[str] = ()) -> MutableBody:
     """Return the StatefulSet to apply for a node that keeps its ``present`` pod template.
 
     The result is scaled like ``target``, and has no annotations of a rollback or a restart. It mounts the TLS Secret of
@@ -143,7 +143,7 @@ def all_files_of(stateful_set: Mapping[str, Any]) -> set[str]:
     return set[str]().union(*map(files_of, templates_of(stateful_set)))
 
 
-def stamp_origin(target: Body, *, asked: str, release: str) -> Body:
+def stamp_origin(target: MutableBody, *, asked: str, release: str) -> MutableBody:
     """The ``target`` StatefulSet, annotated with hashes of the user's spec (``asked``) and of Sluice's release.
 
     If only the release's hash changes, nobody asked for the restart, and it waits for a maintenance window. If neither
@@ -160,8 +160,8 @@ def only_release_differs(present: Mapping[str, Any], target: Mapping[str, Any]) 
 
 
 def _with_template(
-    target: Body, template: Body, design: str | None, origin: str | None, lasting: Collection[str]
-) -> Body:
+    target: MutableBody, template: MutableBody, design: str | None, origin: str | None, lasting: Collection[str]
+) -> MutableBody:
     """Return the ``target`` StatefulSet with another pod ``template``, and with only that template's annotations.
 
     ``design`` is the template's hash without its certificate, and ``origin`` identifies the spec and release that it
@@ -195,14 +195,14 @@ def _annotation(stateful_set: Mapping[str, Any], name: str) -> str | None:
     return None if value is None else str(value)
 
 
-def _add_annotations(target: Body, notes: Mapping[str, str]) -> Body:
+def _add_annotations(target: MutableBody, notes: Mapping[str, str]) -> MutableBody:
     meta = target["metadata"]
     return {**target, "metadata": {**meta, "annotations": {**(meta.get("annotations") or {}), **notes}}}
 
 
-def _template(stateful_set: Mapping[str, Any]) -> Body:
+def _template(stateful_set: Mapping[str, Any]) -> MutableBody:
     """A copy of a StatefulSet's pod template that can be applied again."""
-    template: Body = copy.deepcopy(dict(stateful_set["spec"]["template"]))
+    template: MutableBody = copy.deepcopy(dict(stateful_set["spec"]["template"]))
     template["metadata"].pop("creationTimestamp", None)
     return template
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.api.listener import Listener, ListenerType
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, metadata
+from sluice.manifests.metadata import metadata
 from sluice.manifests.node import Node
 
 BOOTSTRAP_PART: Final = "bootstrap"
@@ -17,7 +18,7 @@ _NODE_ID: Final = "{nodeId}"
 """Placeholder for a broker's id in hosts and annotations of listeners."""
 
 
-def nodes_service(cluster: str, namespace: str, owner: Mapping[str, Any]) -> Body:
+def nodes_service(cluster: str, namespace: str, owner: Mapping[str, Any]) -> MutableBody:
     """Headless Service that gives every node its DNS name, ready or not: peers must find those that start."""
     ports = {
         "controller": names.CONTROLLER_PORT,
@@ -49,7 +50,7 @@ def listener_services(
     *,
     sidecars: bool = False,
     successors: Collection[str] = (),
-) -> list[Body]:
+) -> list[MutableBody]:
     """Build a bootstrap Service for each listener, and a Service for each broker at that listener.
 
     Clients inside Kubernetes need the brokers' Services too. A restarted pod has a new IP address, and clients may
@@ -59,7 +60,7 @@ def listener_services(
     ``previous_ports`` has, by listener, the old ports that some brokers still advertise. ``sidecars``: the pods have
     containers beside Kafka. ``successors``: listeners whose port some brokers still have under another name.
     """
-    built: list[Body] = []
+    built: list[MutableBody] = []
     for listener in listeners:
         listener_labels = {**labels.cluster_labels(cluster), labels.LISTENER: listener.name}
         name = names.bootstrap_service(cluster, listener.name)
@@ -93,20 +94,20 @@ def listener_services(
 
 
 def further_bootstrap_service(
-    name: str, cluster: str, namespace: str, kafka_id: str, sources: Sequence[Body], owner: Mapping[str, Any]
-) -> Body:
+    name: str, cluster: str, namespace: str, kafka_id: str, sources: Sequence[MutableBody], owner: Mapping[str, Any]
+) -> MutableBody:
     """Build a Service that combines ``sources``, the bootstrap Services of the listeners inside Kubernetes.
 
     Their ports are copied, so that it reaches the same pods as they do while a listener is being changed.
     """
-    ports: dict[int, Body] = {}
+    ports: dict[int, MutableBody] = {}
     for source in sources:
         for port in source["spec"]["ports"]:
             number = port["port"]
             is_previous = port["name"].startswith(_PREVIOUS)
             if not is_previous or number not in ports:  # one listener's old port may be another's new one
                 ports[number] = _port(port["name"], number, port["targetPort"])
-    spec: Body = {
+    spec: MutableBody = {
         "type": "ClusterIP",
         "selector": labels.brokers_selector(cluster),
         "ports": [ports[number] for number in sorted(ports)],
@@ -119,7 +120,7 @@ def further_bootstrap_service(
 
 def _spec(
     listener: Listener, previous: Sequence[int], target: int | str, selector: Mapping[str, str], node_port: int | None
-) -> Body:
+) -> MutableBody:
     """Build the spec of a listener's Service, which forwards to the port ``target`` of the selected pods.
 
     ``previous`` contains the listener's old ports, which remain open because some brokers still advertise them.
@@ -132,7 +133,7 @@ def _spec(
         ports[0]["nodePort"] = node_port
     # A Gateway finds the broker by a Service of the usual type.
     type_ = ListenerType.CLUSTER_IP if listener.type is ListenerType.TLS_ROUTE else listener.type
-    spec: Body = {"type": type_.value, "selector": dict(selector), "ports": ports}
+    spec: MutableBody = {"type": type_.value, "selector": dict(selector), "ports": ports}
     if listener.load_balancer_class is not None:
         spec["loadBalancerClass"] = listener.load_balancer_class
     if listener.external_traffic_policy is not None:
@@ -142,7 +143,7 @@ def _spec(
     return spec
 
 
-def _port(name: str, port: int, target: int | str) -> Body:
+def _port(name: str, port: int, target: int | str) -> MutableBody:
     return {"name": name, "port": port, "targetPort": target, "protocol": "TCP"}
 
 
@@ -151,9 +152,9 @@ def _service(
     namespace: str,
     marks: Mapping[str, str],
     owner: Mapping[str, Any],
-    spec: Body,
+    spec: MutableBody,
     annotations: Mapping[str, str] | None = None,
-) -> Body:
+) -> MutableBody:
     return {
         "apiVersion": "v1",
         "kind": "Service",

@@ -7,10 +7,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.api.containers import OWN_CONTAINER, OWN_PREFIX, OWN_VOLUMES
 from sluice.api.pods import PodTemplate
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, metadata
+from sluice.manifests.metadata import metadata
 from sluice.manifests.node import Node
 from sluice.manifests.pods import (
     apply_security_contexts,
@@ -67,7 +68,7 @@ def node_stateful_set(
     client_ports: Mapping[str, int],
     memory_limit: int | None,
     owner: Mapping[str, Any],
-) -> Body:
+) -> MutableBody:
     """Build the StatefulSet of one Kafka node.
 
     ``template`` has the user's additions to the pod, ``client_ports`` each listener's port by name, and
@@ -98,7 +99,7 @@ def node_stateful_set(
     }
 
 
-def _design(pod: Body) -> str:
+def _design(pod: MutableBody) -> str:
     """Hash of a pod template without its certificate."""
     volumes = [volume for volume in pod["spec"]["volumes"] if volume["name"] != "tls"]
     return names.content_hash({**pod, "spec": {**pod["spec"], "volumes": volumes}})
@@ -110,7 +111,7 @@ def revision_of(body: Mapping[str, Any] | None) -> str | None:
     return None if revision is None else str(revision)
 
 
-def ports_of(body: Mapping[str, Any]) -> list[Body]:
+def ports_of(body: Mapping[str, Any]) -> list[MutableBody]:
     """Ports of Kafka in a StatefulSet or a pod."""
     return list(container_of(body, OWN_CONTAINER).get("ports") or ())
 
@@ -149,10 +150,10 @@ def _pod(
     template: PodTemplate,
     client_ports: Mapping[str, int],
     memory_limit: int | None,
-) -> Body:
+) -> MutableBody:
     """Build the pod template of a Kafka node. ``template`` contains the user's additions, which are applied last."""
     container = _kafka_container(node, image, template, client_ports, memory_limit)
-    spec: Body = {
+    spec: MutableBody = {
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
         "terminationGracePeriodSeconds": node.pool.termination_grace_period_seconds or GRACE_SECONDS,
@@ -196,7 +197,7 @@ def _pod(
 
 def _kafka_container(
     node: Node, image: str, template: PodTemplate, client_ports: Mapping[str, int], memory_limit: int | None
-) -> Body:
+) -> MutableBody:
     """Build the container that runs Kafka, with its ports, its probes and the mounts that every node has."""
     heap = heap_size(node, memory_limit)
     ports = {"metrics": names.METRICS_PORT}
@@ -207,7 +208,7 @@ def _kafka_container(
         ports |= {names.client_port(name): port for name, port in client_ports.items()}
     # A broker opens its listeners when it has recovered its logs and caught up with the metadata.
     check = {"tcpSocket": {"port": "replication" if node.is_broker else "controller"}}
-    container: Body = {
+    container: MutableBody = {
         "name": OWN_CONTAINER,
         "image": image,
         "imagePullPolicy": "IfNotPresent",
@@ -254,7 +255,7 @@ def _kafka_container(
     return container
 
 
-def _zone_spread(node: Node) -> Body:
+def _zone_spread(node: Node) -> MutableBody:
     """A preference for the zone with the fewest controllers, or brokers.
 
     Kubernetes' own default counts only the pods of one StatefulSet, and each node has its own. A requirement would
@@ -269,13 +270,13 @@ def _zone_spread(node: Node) -> Body:
     }
 
 
-def _affinity(node: Node, template: PodTemplate) -> Body:
+def _affinity(node: Node, template: PodTemplate) -> MutableBody:
     """Build a pod's affinity: the user's, or by default a preference for hosts without another node of the cluster.
 
     If the Kafka node has a rack, the pod is also required to run in that rack.
     """
     if template.affinity is not None:
-        affinity: Body = copy.deepcopy(dict(template.affinity))
+        affinity: MutableBody = copy.deepcopy(dict(template.affinity))
     else:
         # Pairs of a topology key and the labels of the pods to keep away from.
         avoided = [(_HOST, labels.nodes_selector(node.cluster))]
@@ -294,20 +295,20 @@ def _affinity(node: Node, template: PodTemplate) -> Body:
             "requiredDuringSchedulingIgnoredDuringExecution", {}
         )
         # Terms are alternatives: the rack goes into each.
-        terms: Sequence[Body] = required.get("nodeSelectorTerms") or [{}]
+        terms: Sequence[MutableBody] = required.get("nodeSelectorTerms") or [{}]
         required["nodeSelectorTerms"] = [
             {**term, "matchExpressions": [*(term.get("matchExpressions") or ()), in_rack]} for term in terms
         ]
     return affinity
 
 
-def volume_claim(node: Node, *, cluster_id: str, format_version: str) -> Body:
+def volume_claim(node: Node, *, cluster_id: str, format_version: str) -> MutableBody:
     """A node's PersistentVolumeClaim, which the operator creates, so that it can grow and outlive the StatefulSet.
 
     It has no owner, since its data may outlive the MessagingCluster. Its annotations can restore the identity Secret.
     """
     storage = node.pool.storage
-    spec: Body = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": storage.size}}}
+    spec: MutableBody = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": storage.size}}}
     if storage.storage_class_name is not None:
         spec["storageClassName"] = storage.storage_class_name
     annotations = {labels.CLUSTER_ID_ANNOTATION: cluster_id, labels.FORMAT_VERSION_ANNOTATION: format_version}

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.api.listener import Listener, TlsRoute
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, metadata
+from sluice.manifests.metadata import metadata
 from sluice.manifests.node import Node
 
 GATEWAY_GROUP: Final = "gateway.networking.k8s.io"
@@ -21,9 +22,9 @@ def tls_routes(
     brokers: Sequence[Node],
     owner: Mapping[str, Any],
     api_version: str,
-) -> list[Body]:
+) -> list[MutableBody]:
     """Build a TLSRoute, of the same name, for the bootstrap Service and each broker's Service of TLSRoute listeners."""
-    built: list[Body] = []
+    built: list[MutableBody] = []
     for listener in listeners:
         if (route := listener.tls_route) is None:
             continue
@@ -41,7 +42,7 @@ def tls_routes(
     return built
 
 
-def _spec(route: TlsRoute, host: str, service: str, port: int) -> Body:
+def _spec(route: TlsRoute, host: str, service: str, port: int) -> MutableBody:
     return {
         "parentRefs": [parent.manifest() for parent in route.parent_refs],
         "hostnames": [host],

@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from sluice.api.base import GROUP
+from sluice.api.body import MutableBody
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, make_config_map, metadata
+from sluice.manifests.metadata import make_config_map, metadata
 
 KEYS_FOLDER: Final = "/etc/kafka/tokens"
 _KEYS_VOLUME: Final = "sluice-token-keys"
@@ -16,13 +17,13 @@ _PACKAGE: Final = "org.apache.kafka.common.security.oauthbearer"
 LOGIN_MODULE: Final = f"{_PACKAGE}.OAuthBearerLoginModule required;"
 
 
-def keys_config_map(cluster: str, namespace: str, data: Mapping[str, str], owner: Mapping[str, Any]) -> Body:
+def keys_config_map(cluster: str, namespace: str, data: Mapping[str, str], owner: Mapping[str, Any]) -> MutableBody:
     """The ConfigMap with token issuers' public keys. It is changed in place: brokers reread it at the next login."""
     marks = {**labels.cluster_labels(cluster), labels.PART: "token-keys"}
     return make_config_map(metadata(names.token_keys(cluster), namespace, marks, owner=owner), data)
 
 
-def mount_keys(pod: Body, container: Body, config_map: str) -> None:
+def mount_keys(pod: MutableBody, container: MutableBody, config_map: str) -> None:
     """Mount the ConfigMap with token issuers' public keys in a broker's pod."""
     pod["volumes"].append({"name": _KEYS_VOLUME, "configMap": {"name": config_map}})
     container["volumeMounts"].append({"name": _KEYS_VOLUME, "mountPath": KEYS_FOLDER, "readOnly": True})

@@ -9,10 +9,11 @@ from itertools import pairwise
 from typing import Any, Final
 
 from sluice.api.base import GROUP
+from sluice.api.body import MutableBody
 from sluice.api.pods import WorkerPodTemplate
 from sluice.api.resources import USUAL_WORKER_RESOURCES, WorkerResources
 from sluice.manifests import labels
-from sluice.manifests.metadata import Body, make_config_map, metadata, secret
+from sluice.manifests.metadata import make_config_map, metadata, secret
 from sluice.manifests.names import content_hash
 from sluice.manifests.pods import (
     add_pull_secrets,
@@ -117,7 +118,7 @@ class WorkerObjects:
         """
         return f"{self.secret}-plan-{epoch}"
 
-    def meta(self, name: str) -> Body:
+    def meta(self, name: str) -> MutableBody:
         """Metadata for one of the workers' objects: this name, their labels and the owner reference."""
         return metadata(name, self.namespace, self.labels, owner=self.owner)
 
@@ -127,27 +128,27 @@ class WorkerProgram:
     """Another command than a replay's, and the sources of the volumes that it reads, each at ``/<name>``."""
 
     command: Sequence[str]
-    volumes: Mapping[str, Body]
+    volumes: Mapping[str, MutableBody]
 
 
-def secret_volume(name: str) -> Body:
+def secret_volume(name: str) -> MutableBody:
     """The source of a volume with a Secret that only the worker's user and group can read."""
     return {"secret": {"secretName": name, "defaultMode": 0o440}}
 
 
-def plan_config_map(objects: WorkerObjects, epoch: int, plan: str) -> Body:
+def plan_config_map(objects: WorkerObjects, epoch: int, plan: str) -> MutableBody:
     """The immutable ConfigMap with the workers' plan, so that nobody can change the plan while they run."""
     return make_config_map(objects.meta(objects.plan(epoch)), {PLAN_FILE: plan}, immutable=True)
 
 
-def pace_config_map(objects: WorkerObjects, pace: str) -> Body:
+def pace_config_map(objects: WorkerObjects, pace: str) -> MutableBody:
     """ConfigMap with the workers' rate limits; changed in place, and read by running workers."""
     return make_config_map(objects.meta(objects.pace), {PACE_FILE: pace})
 
 
 def credentials_secret(
     objects: WorkerObjects, data: Mapping[str, str], since: str | None = None, name: str | None = None
-) -> Body:
+) -> MutableBody:
     """The Secret with the workers' credentials, renewed in place. ``since`` is the password's creation time."""
     meta = objects.meta(name or objects.secret)
     if since is not None:
@@ -167,7 +168,7 @@ def worker_job(
     across: bool = False,
     plan_digest: str | None = None,
     program: WorkerProgram | None = None,
-) -> Body:
+) -> MutableBody:
     """Build the indexed Job with one worker pod for each shard, without API token and with a read-only filesystem.
 
     ``backoff_limit`` counts failures of all pods together. (A limit for each pod would block the deletion of a
@@ -195,7 +196,7 @@ def worker_job(
     pod["tolerations"] = [*pod.get("tolerations", ()), *map(_make_toleration, _LOST_NODE_TAINTS)]
     if pod_template.affinity is not None:
         pod["affinity"] = dict(pod_template.affinity)
-    spec: Body = {
+    spec: MutableBody = {
         "parallelism": shards,
         "completions": shards,
         "completionMode": "Indexed",
@@ -248,7 +249,7 @@ def with_default_resources(
     return template.model_copy(update={"resources": (template.resources or WorkerResources()).lay_over(defaults)})
 
 
-def _make_failure_rules() -> list[Body]:
+def _make_failure_rules() -> list[MutableBody]:
     """Rules for a failed pod, of which the first that matches decides. No rule can match the exit code 0."""
     worker, failed = {"containerName": WORKER_CONTAINER}, {"operator": "NotIn", "values": [0]}
     harmless = sorted(FAULTLESS_EXIT_CODES + OUTAGE_EXIT_CODES)
@@ -263,7 +264,7 @@ def _make_failure_rules() -> list[Body]:
     ]
 
 
-def _pod(objects: WorkerObjects, image: str, command: list[str], plan: str) -> Body:
+def _pod(objects: WorkerObjects, image: str, command: list[str], plan: str) -> MutableBody:
     return {
         "restartPolicy": "Never",
         "automountServiceAccountToken": False,
@@ -304,7 +305,7 @@ def _pod(objects: WorkerObjects, image: str, command: list[str], plan: str) -> B
     }
 
 
-def _set_program(pod: Body, program: WorkerProgram) -> None:
+def _set_program(pod: MutableBody, program: WorkerProgram) -> None:
     container = pod["containers"][0]
     container["command"] = list(program.command)
     mounts = [{"name": name, "mountPath": f"/{name}", "readOnly": True} for name in program.volumes]
@@ -313,11 +314,11 @@ def _set_program(pod: Body, program: WorkerProgram) -> None:
     pod["volumes"] = [*volumes, *(volume for volume in pod["volumes"] if volume["name"] == "tmp")]
 
 
-def _make_toleration(taint: str) -> Body:
+def _make_toleration(taint: str) -> MutableBody:
     return {"key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": _TOLERATED_SECONDS}
 
 
-def _mount_two_secrets(objects: WorkerObjects, pod: Body) -> None:
+def _mount_two_secrets(objects: WorkerObjects, pod: MutableBody) -> None:
     """Mount a Secret of credentials for each of two clusters, so that each can be revoked separately."""
     folders = {TARGET_FOLDER: objects.secret, SOURCE_FOLDER: objects.source}
     volumes = [volume for volume in pod["volumes"] if volume["name"] != "credentials"]

@@ -18,8 +18,9 @@ from pydantic import ValidationError
 
 from sluice.api.archive import ArchiveSpec
 from sluice.api.base import ClusterReference, Model, problems
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.objects import KINDS, Body, Cluster, DeletedTopic, Key, Resource, cluster_key, key_of, ready_condition
+from sluice.api.objects import KINDS, Cluster, DeletedTopic, Key, Resource, cluster_key, key_of, ready_condition
 from sluice.api.reading import breaks_own_rules, read, read_what_is_known
 from sluice.api.replay_spec import ReplayJobSpec
 from sluice.api.schema import TopicSchema
@@ -113,7 +114,7 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
     acl_refusals = check_user_acls(body, old_body)[0] if body["kind"] == "User" else []
     old_body = _drop_if_moved(body, old_body)
     try:
-        spec, unknown = read(KINDS[body["kind"]].spec, body.get("spec") or {})
+        spec, unknown = read(KINDS[body["kind"]].spec, spec_of(body))
     except ValidationError as error:
         # The API server has checked the CRD's schema. A spec that passes it and can't be read is of a later release.
         return problems(error) if breaks_own_rules(error) else []
@@ -169,7 +170,7 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
 
 def has_new_schema(body: Body, old_body: Body | None) -> bool:
     """Whether a Topic gets a schema, or a different one. An unchanged schema isn't compiled again."""
-    return (body.get("spec") or {}).get("schema") not in (None, ((old_body or {}).get("spec") or {}).get("schema"))
+    return spec_of(body).get("schema") not in (None, spec_of(old_body or {}).get("schema"))
 
 
 def check_topic_schema(body: Body, old_body: Body | None, now: datetime.datetime) -> tuple[list[str], list[str]]:
@@ -177,7 +178,7 @@ def check_topic_schema(body: Body, old_body: Body | None, now: datetime.datetime
     if "deletionTimestamp" in body["metadata"]:
         return [], []
     old_body = _drop_if_moved(body, old_body)
-    status = read_what_is_known(TopicStatus, (old_body or {}).get("status") or {}) or TopicStatus()
+    status = read_what_is_known(TopicStatus, status_of(old_body or {})) or TopicStatus()
     verdict = check_schema_change(_read_schema(body), _read_schema(old_body or {}), status)
     refusals = [problem.message for problem in verdict.list_refusals(find_retained_ids(status, now))]
     waits = [verdict.describe_wait()] if verdict.unless_gone and not refusals else []
@@ -186,14 +187,14 @@ def check_topic_schema(body: Body, old_body: Body | None, now: datetime.datetime
 
 def _read_schema(body: Body) -> TopicSchema | None:
     try:
-        return read(TopicSchema, (body.get("spec") or {}).get("schema") or {})[0]
+        return read(TopicSchema, spec_of(body).get("schema") or {})[0]
     except ValidationError:  # there is none, or `list_refusals` reports it
         return None
 
 
 def _drop_if_moved(body: Body, old_body: Body | None) -> Body | None:
     """The previous object; None if its ``clusterRef`` is being corrected, since it is new to that cluster."""
-    before, after = (((version or {}).get("spec") or {}).get("clusterRef") for version in (old_body, body))
+    before, after = (spec_of(version or {}).get("clusterRef") for version in (old_body, body))
     return old_body if before == after else None
 
 
@@ -254,7 +255,7 @@ def _check_replay(body: Body, old_body: Body | None, spec: ReplayJobSpec) -> lis
 
 def _check_archive(body: Body, old_body: Body | None, spec: ArchiveSpec) -> Iterator[str]:
     yield from list_archive_mistakes(spec, body["metadata"]["namespace"])
-    old_spec = (old_body or {}).get("spec") or {}
+    old_spec = spec_of(old_body or {})
     if why := explain_shorter_keep(spec, old_spec.get("keep")):
         yield why
 
@@ -265,7 +266,7 @@ def _check_version(body: Body, spec: MessagingClusterSpec) -> Iterator[str]:
     if spec.version not in KAFKA_VERSIONS and version_key(spec.version) < version_key(KAFKA_VERSIONS[-1]):
         yield f"spec.version {spec.version} is unknown: this release of Sluice runs Kafka {', '.join(KAFKA_VERSIONS)}"
         return
-    formatted = (body.get("status") or {}).get("formatVersion")
+    formatted = status_of(body).get("formatVersion")
     if formatted and version_key(spec.version) < version_key(formatted):
         yield (
             f"spec.version can't be downgraded to {spec.version}: the cluster was created with or finalized at "
@@ -289,7 +290,7 @@ def _check_volume_sizes(old_body: Body | None, spec: MessagingClusterSpec) -> It
 
 
 def _is_settled(body: Body) -> bool:
-    status = body.get("status") or {}
+    status = status_of(body)
     ready = ready_condition(body).get("status") == "True"
     return ready and status.get("observedGeneration") == body["metadata"].get("generation")
 

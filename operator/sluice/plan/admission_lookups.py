@@ -14,7 +14,8 @@ from collections.abc import Iterator, Mapping
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sluice.api.objects import KINDS, Body, Cluster, Topic
+from sluice.api.body import Body
+from sluice.api.objects import KINDS, Cluster, Topic
 from sluice.api.retention_hold import RELEASE_ANNOTATION
 from sluice.plan.admission_of_request_annotations import (
     APPROVABLE_KINDS,

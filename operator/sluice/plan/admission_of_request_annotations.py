@@ -16,10 +16,10 @@ from typing import Final
 from pydantic import ValidationError
 
 from sluice.api.archive import REPLACE_KEYS_ANNOTATION
+from sluice.api.body import Body, annotations_of, spec_of
 from sluice.api.erasure import ERASURE
 from sluice.api.keys import ROTATE_ANNOTATION
 from sluice.api.kind import Kind
-from sluice.api.objects import Body
 from sluice.api.replay import REPLAY_JOB
 from sluice.api.retention_hold import RELEASE_ANNOTATION, RetentionHoldSpec
 from sluice.plan.admission_verdict import AdmissionVerdict
@@ -93,7 +93,7 @@ def review_hold(body: Body, old: Body | None, now: datetime) -> AdmissionVerdict
 def read_hold_spec(body: Body) -> RetentionHoldSpec | None:
     """The spec of a RetentionHold; None if it is malformed, which the CRD or the validating webhook reports."""
     try:
-        return RetentionHoldSpec.model_validate(body.get("spec") or {})
+        return RetentionHoldSpec.model_validate(spec_of(body))
     except ValidationError:
         return None
 
@@ -108,7 +108,7 @@ def find_release_request(body: Body, old: Body | None) -> str | None:
 def review_key_requests(body: Body, old: Body | None) -> AdmissionVerdict:
     """Refuse a request to rotate or replace an Archive's encryption keys that can't be carried out."""
     refusals = []
-    encryption = (body.get("spec") or {}).get("encryption") or {}
+    encryption = spec_of(body).get("encryption") or {}
     if _find_new_annotation(body, old, ROTATE_ANNOTATION) and "vault" not in encryption:
         refusals.append(
             f"{ROTATE_ANNOTATION} rotates only a root key in Vault. To replace a root key that is stored in a Secret, "
@@ -124,7 +124,7 @@ def review_key_requests(body: Body, old: Body | None) -> AdmissionVerdict:
 
 def find_secret_to_authorize(body: Body, old: Body | None) -> str | None:
     """The Secret in a User's ``passwordSecretRef``, if the author of this change has to be allowed to read it."""
-    spec, before = body.get("spec") or {}, (old or {}).get("spec") or {}
+    spec, before = spec_of(body), spec_of(old or {})
     source = spec.get("passwordSecretRef")
     if not isinstance(source, Mapping) or not isinstance(name := source.get("name"), str):
         return None
@@ -133,11 +133,6 @@ def find_secret_to_authorize(body: Body, old: Body | None) -> str | None:
         spec.get(field) != before.get(field) for field in ("passwordSecretRef", "secretName", "clusterRef")
     )
     return name if is_changed else None
-
-
-def annotations_of(body: Body | None) -> Mapping[str, str]:
-    """The annotations of an object; empty for None."""
-    return ((body or {}).get("metadata") or {}).get("annotations") or {}
 
 
 def _find_new_annotation(body: Body, old: Body | None, name: str) -> str | None:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from sluice.api.body import Body, spec_of
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.objects import Body, Cluster, InvalidSpecError, key_of, parse
+from sluice.api.objects import Cluster, InvalidSpecError, key_of, parse
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.tenant.used_names import names_used
@@ -33,7 +34,7 @@ def warn_of_foreign_names(body: Body, clusters: Iterable[Cluster | None]) -> lis
 def refuse_own_namespace(body: Body, old: Body | None, spec: MessagingClusterSpec) -> Iterator[str]:
     """A refusal if a change of a MessagingCluster adds its own namespace to ``spec.tenants``."""
     namespace = body["metadata"]["namespace"]
-    before = {tenant["namespace"] for tenant in ((old or {}).get("spec") or {}).get("tenants") or ()}
+    before = {tenant["namespace"] for tenant in spec_of(old or {}).get("tenants") or ()}
     if namespace in {tenant.namespace for tenant in spec.tenants} - before:
         yield (
             f"spec.tenants lists {namespace}, which is the cluster's own namespace and can't be a tenant, because its "
@@ -43,8 +44,8 @@ def refuse_own_namespace(body: Body, old: Body | None, spec: MessagingClusterSpe
 
 def warn_of_tenant_changes(body: Body, old: Body | None, objects: Iterable[Body]) -> list[str]:
     """Warnings for a change of ``spec.tenants``: disallowed namespaces, and ``objects`` that use others' names."""
-    tenants = (body.get("spec") or {}).get("tenants")
-    if not tenants or tenants == ((old or {}).get("spec") or {}).get("tenants"):
+    tenants = spec_of(body).get("tenants")
+    if not tenants or tenants == spec_of(old or {}).get("tenants"):
         return []
     # An object that isn't stored yet may lack uid and creationTimestamp.
     metadata = {"uid": "", **body["metadata"], "creationTimestamp": "1970-01-01T00:00:00Z"}

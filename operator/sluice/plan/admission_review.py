@@ -16,7 +16,8 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any, Protocol
 
-from sluice.api.objects import KINDS, AnyResource, Body, Cluster, InvalidSpecError, Key, key_of, parse
+from sluice.api.body import Body, spec_of
+from sluice.api.objects import KINDS, AnyResource, Cluster, InvalidSpecError, Key, key_of, parse
 from sluice.plan.admission import ClusterView, find_warnings, list_refusals
 from sluice.plan.admission_verdict import AdmissionVerdict
 from sluice.plan.cluster.spec_conflicts import known_conflicts
@@ -92,7 +93,7 @@ def build_view(body: Body, old: Body | None, objects: KnownObjects) -> ClusterVi
             windows=parse_windows(dependents["DeletedTopic"]),
             dependents=[other for others in dependents.values() for other in others],
         )
-    namespace, spec = body["metadata"]["namespace"], body.get("spec") or {}
+    namespace, spec = body["metadata"]["namespace"], spec_of(body)
     cluster = find_cluster_key(spec, namespace)
     target = find_cluster_key(spec.get("target"), namespace)
     previous = find_cluster_key((old or {}).get("spec"), namespace)

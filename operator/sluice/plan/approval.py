@@ -15,6 +15,7 @@ from typing import Any, Final
 from pydantic import TypeAdapter, ValidationError
 
 from sluice.api.base import ANNOTATE_COMMAND, GROUP, REQUESTED_BY, Model
+from sluice.api.body import spec_of
 from sluice.api.kind import Kind
 from sluice.api.objects import Cluster
 from sluice.api.replay import REPLAY_JOB
@@ -211,7 +212,7 @@ def approvals_needed(cluster: Cluster, others: Iterable[Mapping[str, Any]]) -> i
 
 def policy_approvals(body: Mapping[str, Any]) -> int:
     """The number of approvals that the policy of an object requires."""
-    raw_policy = (body.get("spec") or {}).get("replayPolicy")
+    raw_policy = spec_of(body).get("replayPolicy")
     if raw_policy is None:
         return 0
     try:

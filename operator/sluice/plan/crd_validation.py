@@ -13,8 +13,9 @@ from typing import Any, Final, NamedTuple
 
 import jsonschema_rs
 
+from sluice.api.body import Body
 from sluice.api.crd import crd
-from sluice.api.objects import KINDS, Body
+from sluice.api.objects import KINDS
 from sluice.cel.operations import STEPS_LEFT, NotEvaluatedError
 from sluice.cel.parser import CelParser, Node
 

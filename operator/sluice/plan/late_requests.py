@@ -9,7 +9,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.objects import Body
+from sluice.api.body import Body
 
 _MINUTES: Final = 15
 REQUEST_LIMIT: Final = timedelta(minutes=_MINUTES)

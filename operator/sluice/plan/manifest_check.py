@@ -19,7 +19,8 @@ from typing import Any, Final, NamedTuple, assert_never
 from pydantic import ValidationError
 
 from sluice.api.base import problems
-from sluice.api.objects import KINDS, AnyResource, Body, InvalidSpecError, Key, cluster_key, clusters_of, key_of, parse
+from sluice.api.body import Body, annotations_of
+from sluice.api.objects import KINDS, AnyResource, InvalidSpecError, Key, cluster_key, clusters_of, key_of, parse
 from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.admission import ClusterView, check_topic_schema, has_new_schema, list_refusals
 from sluice.plan.admission_lookups import (
@@ -33,7 +34,7 @@ from sluice.plan.admission_lookups import (
     find_unchecked_window,
     find_unchecked_zones,
 )
-from sluice.plan.admission_of_request_annotations import annotations_of, review_requests
+from sluice.plan.admission_of_request_annotations import review_requests
 from sluice.plan.admission_review import build_view, warn_of_admitted_spec, warn_of_cluster_deletion
 from sluice.plan.crd_validation import FieldFault, FieldPath, apply_crd, find_broken_rules
 from sluice.plan.ownership import allows_namespace, name_in_kafka

@@ -6,7 +6,7 @@ import json
 import re
 from typing import Final
 
-from sluice.api.objects import Body
+from sluice.api.body import Body
 
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _MOST_ANNOTATION_BYTES: Final = 256 * 1024

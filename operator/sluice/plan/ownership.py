@@ -8,7 +8,8 @@ from functools import cache
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
-from sluice.api.objects import KINDS, Body, Cluster, ConsumerGroup, Key, User, find_condition, key_of
+from sluice.api.body import Body, spec_of, status_of
+from sluice.api.objects import KINDS, Cluster, ConsumerGroup, Key, User, find_condition, key_of
 
 EVERY_NAMESPACE: Final = "*"
 
@@ -21,7 +22,7 @@ def _find_name_field(kind: str) -> str:
 
 def name_in_kafka(body: Body) -> str:
     """The name in Kafka that an object claims, without reading the whole object into types."""
-    spec = body.get("spec") or {}
+    spec = spec_of(body)
     name: str = spec.get(_find_name_field(body["kind"])) or body["metadata"]["name"]
     return name
 
@@ -70,7 +71,7 @@ def previous_owners(bodies: Iterable[Body], taken: Mapping[str, Key]) -> list[Ke
 
 def has_in_kafka(body: Body, name: str) -> bool:
     """Whether the object's status shows that it manages the topic, group or user with this name."""
-    return (body.get("status") or {}).get(_find_name_field(body["kind"])) == name
+    return status_of(body).get(_find_name_field(body["kind"])) == name
 
 
 def _rank(body: Body, name: str) -> tuple[bool, bool, str, str, str]:
@@ -95,7 +96,7 @@ def find_meant_cluster(missing: Key, namespace: str, clusters: Iterable[Mapping[
         if body["metadata"]["name"] == missing.name
         and (
             body["metadata"]["namespace"] == namespace
-            or {namespace, EVERY_NAMESPACE} & set((body.get("spec") or {}).get("allowedNamespaces") or ())
+            or {namespace, EVERY_NAMESPACE} & set(spec_of(body).get("allowedNamespaces") or ())
         )
     )
     if not places:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.objects import Body
+from sluice.api.body import Body, spec_of, status_of
 
 TIME_TO_START: Final = timedelta(minutes=1)
 """Time for which a pod may be missing or wait before that is reported."""
@@ -20,12 +20,12 @@ _COMBINED: Final = "(combined from similar events): "
 
 def has_ended(pod: Body) -> bool:
     """Whether all containers of a pod have ended for good."""
-    return (pod.get("status") or {}).get("phase") in _ENDED
+    return status_of(pod).get("phase") in _ENDED
 
 
 def container_status(pod: Body | None, name: str) -> Body:
     """Status of a pod's container; empty if there is none yet."""
-    statuses = ((pod or {}).get("status") or {}).get("containerStatuses") or ()
+    statuses = status_of(pod or {}).get("containerStatuses") or ()
     return next((entry for entry in statuses if entry.get("name") == name), {})
 
 
@@ -40,8 +40,8 @@ def is_late(pod: Body, container: str, now: datetime) -> bool:
 
 def explain_wait(pod: Body, container: str, events: Iterable[Body]) -> str:
     """The reason that ``container`` hasn't started, as a clause behind the pod's name. ``events`` are the pod's."""
-    status = pod.get("status") or {}
-    spec = pod.get("spec") or {}
+    status = status_of(pod)
+    spec = spec_of(pod)
     for condition in status.get("conditions") or ():
         if condition["type"] == "PodScheduled" and condition["status"] == "False":
             return f"can't be scheduled: {condition.get('message') or condition.get('reason')}"

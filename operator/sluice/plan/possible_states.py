@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from sluice.api.base import ConditionType
-from sluice.api.objects import Body
+from sluice.api.body import Body
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase
 from sluice.api.schema import Against

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
+from sluice.api.body import spec_of
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.plan.kafka_types import AclBinding, ConfigValue
@@ -24,7 +25,7 @@ def is_read_only(cluster: Cluster) -> bool:
 
 def says_read_only(body: Mapping[str, Any] | None) -> bool:
     """Whether an unparsed MessagingCluster has ``spec.external.readOnly``, even if the rest of its spec is invalid."""
-    external = ((body or {}).get("spec") or {}).get("external")
+    external = spec_of(body or {}).get("external")
     return isinstance(external, Mapping) and external.get("readOnly") is True
 
 

@@ -11,7 +11,8 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.objects import KINDS, Body, Cluster
+from sluice.api.body import Body
+from sluice.api.objects import KINDS, Cluster
 from sluice.plan.ownership import allows_namespace, has_in_kafka, name_in_kafka
 from sluice.plan.tenant.prefixes import Tenancy
 

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.choices import AuthenticationType, Delivery
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import MILLISECONDS, count_days, find_ambiguous_durations, milliseconds
@@ -65,8 +66,8 @@ def find_spec_mistakes(
 ) -> SpecMistakes:
     """Find mistakes that the CRD accepts, such as misspelt settings. ``windows``: DeletedTopics of a Topic's name."""
     mistakes = SpecMistakes()
-    spec = body.get("spec") or {}
-    before = (old or {}).get("spec") or {}
+    spec = spec_of(body)
+    before = spec_of(old or {})
     if "deletionTimestamp" in body["metadata"] or body["kind"] == "DeletedTopic":  # which repeats its Topic's values
         return mistakes
     # A mistake that an earlier spec already had is only a warning. For a new Topic, these are the specs that the
@@ -136,7 +137,7 @@ def _check_config(mistakes: SpecMistakes, spec: Part, accepted: Iterable[Part], 
 
 
 def _check_broker_config(mistakes: SpecMistakes, body: Part, before: Part) -> None:
-    config = (body.get("spec") or {}).get("config") or {}
+    config = spec_of(body).get("config") or {}
     stored = before.get("config") or {}
     for name, sentence in find_misplaced_settings(config).items():
         is_unchanged = name in stored and str(stored[name]) == str(config[name])
@@ -154,7 +155,7 @@ def _check_delivery(
     """
     is_own = cluster is not None and cluster.spec.external is None
     defaults = dynamic_config(cluster.spec.config, brokers) if cluster and is_own and brokers else {}
-    present_replicas = (body.get("status") or {}).get("replicas") or DEFAULT_REPLICAS
+    present_replicas = status_of(body).get("replicas") or DEFAULT_REPLICAS
 
     def explain(spec: Part) -> str | None:
         if spec.get("delivery") not in REPLICATED:
@@ -162,7 +163,7 @@ def _check_delivery(
         replicas = min(spec.get("replicas") or present_replicas, brokers or DEFAULT_REPLICAS)
         return explain_unsafe_replication(Delivery(spec["delivery"]), replicas, defaults | _read_config(spec), brokers)
 
-    problem = explain(body.get("spec") or {})
+    problem = explain(spec_of(body))
     mistakes.add(problem, refuses=(brokers or 0) > 1 and problem not in map(explain, accepted))
 
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.choices import Delivery
-from sluice.api.objects import Body, Cluster, Key, key_of
+from sluice.api.objects import Cluster, Key, key_of
 from sluice.plan.approval import policy_approvals
 from sluice.plan.ownership import find_owners, has_in_kafka, name_in_kafka
 
@@ -72,7 +73,7 @@ def list_orphaned_policies(cluster: Cluster, orphans: Iterable[Body], own: Itera
 def read_policy(body: Body, *, is_managing: bool = False) -> TopicPolicy:
     """The policy in a Topic, or in the deleted Topic of a DeletedTopic. The rest of the spec may be unreadable."""
     topic = body if body["kind"] == "Topic" else body["spec"].get("former") or {}
-    spec = topic.get("spec") or {}
+    spec = spec_of(topic)
     return TopicPolicy(
         topic=name_in_kafka(body),
         by=key_of(body),
@@ -94,5 +95,5 @@ def _has_topic(body: Body) -> bool:
 
 
 def _is_in_window(body: Body) -> bool:
-    restored = (body.get("status") or {}).get("restored") or {}
+    restored = status_of(body).get("restored") or {}
     return body["spec"].get("window") is not None and not restored.get("complete")

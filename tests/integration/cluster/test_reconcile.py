@@ -5,10 +5,11 @@ from __future__ import annotations
 import pytest
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import MutableBody
 from sluice.api.objects import parse
 from sluice.engine.runtime.errors import WaitingError
 from sluice.manifests import labels, pdb_and_network_policies
-from sluice.manifests.metadata import Body, decode_secret
+from sluice.manifests.metadata import decode_secret
 from tests.integration.support.clusters import (
     apply_cluster,
     ready_condition,
@@ -121,7 +122,7 @@ async def test_settings_for_pods_ports_and_network_peers_are_applied_and_written
 
 
 async def test_the_network_policy_is_updated_when_a_peer_or_one_of_its_fields_is_removed(world: World) -> None:
-    async def peers(*wanted: Body) -> list[Body]:
+    async def peers(*wanted: MutableBody) -> list[MutableBody]:
         await apply_cluster(world, networkPolicy={"clientPeers": list(wanted)})
         await settle_cluster(world)
         writes = world.fence.writes

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from sluice.api.body import MutableBody
 from sluice.api.cluster import Jvm, NodePool, PodTemplate, Role, Storage
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.user import AuthenticationType
 from sluice.manifests import statefulset
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import NodeFileSources
 
@@ -52,7 +52,7 @@ CONTROLLER = Node(
 )
 
 
-def stateful_set(node: Node, template: PodTemplate) -> Body:
+def stateful_set(node: Node, template: PodTemplate) -> MutableBody:
     return statefulset.node_stateful_set(
         node,
         image="localhost/sluice/broker:1-kafka-4.4.0",

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 import yaml
 
+from sluice.api.body import MutableBody
 from sluice.api.cluster import PodTemplate
 from sluice.api.kubernetes import NetworkPolicyPeer
 from sluice.api.listener import ExternalTrafficPolicy, GatewayReference, Listener, ListenerType, TlsRoute
 from sluice.manifests import names, node_files, pdb_and_network_policies, services, statefulset, tls_routes
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import NodeFileSources, volume_claim
 from sluice.plan.cluster.broker_config import ClusterConfig, endpoints, server_properties
@@ -55,14 +55,14 @@ TEMPLATE = PodTemplate(
 )
 
 
-def configuration(node: Node) -> Body:
+def configuration(node: Node) -> MutableBody:
     found = endpoints(node, LISTENERS, ADVERTISED)
     controllers = [f"{n.host}:{names.CONTROLLER_PORT}" for n in (COMBINED, CONTROLLER)]
     text = server_properties(node, found, ClusterConfig(controllers, 3, {"num.partitions": "6"}))
     return node_files.config_map(node, text, OWNER)
 
 
-def policy(peers: list[dict[str, Any]]) -> Body:
+def policy(peers: list[dict[str, Any]]) -> MutableBody:
     allowed = [NetworkPolicyPeer.model_validate(peer) for peer in peers]
     return pdb_and_network_policies.network_policy(
         "demo",
@@ -75,7 +75,7 @@ def policy(peers: list[dict[str, Any]]) -> Body:
     )
 
 
-CASES: dict[str, list[Body]] = {
+CASES: dict[str, list[MutableBody]] = {
     "node-combined": [stateful_set(COMBINED, TEMPLATE), configuration(COMBINED)],
     "node-controller": [stateful_set(CONTROLLER, PodTemplate()), configuration(CONTROLLER)],
     "volumes": [
@@ -156,7 +156,7 @@ def test_the_revision_changes_with_the_pod_and_with_nothing_else() -> None:
 
 
 def test_secrets_of_nodes_are_named_by_what_is_in_them() -> None:
-    def made(key: str) -> Body:
+    def made(key: str) -> MutableBody:
         return node_files.tls_secret(
             COMBINED, cert_pem="c", key_pem=key, cluster_ca_pem="a", clients_ca_pem="b", owner=OWNER
         )

@@ -13,12 +13,13 @@ from typing import Final, NamedTuple
 
 import typer
 
+from sluice.api.body import MutableBody
 from sluice.api.objects import Key
 from sluice.browse.credentials import UserCredentials, read_credentials
 from sluice.browse.session import BrowseError
 from sluice.cli.kubernetes import describe_cli_error
 from sluice.cli.usage_errors_and_suggestions import fail
-from sluice.kube.client import Body, Kube
+from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
 from sluice.manifests.client_job import CLIENT_CONTAINER, CLIENT_LABEL, client_command_line, client_job
@@ -77,7 +78,9 @@ async def run_client(kube: Kube, request: ClientRequest, namespace: str) -> int:
             )
 
 
-async def _use_job(kube: Kube, job: Body, kubectl: str, credentials: UserCredentials, request: ClientRequest) -> int:
+async def _use_job(
+    kube: Kube, job: MutableBody, kubectl: str, credentials: UserCredentials, request: ClientRequest
+) -> int:
     """Create the Job, run the shell or command in its pod with ``kubectl exec``, and return that exit code."""
     namespace = credentials.user.namespace
     ends = time.monotonic() + request.lifetime
@@ -110,7 +113,7 @@ async def _use_job(kube: Kube, job: Body, kubectl: str, credentials: UserCredent
     return code if code >= 0 else 128 - code  # a negative code is a signal, which shells report as 128 + its number
 
 
-async def _wait_for_pod(kube: Kube, job: Body, seconds: int) -> str:
+async def _wait_for_pod(kube: Kube, job: MutableBody, seconds: int) -> str:
     """The name of the Job's pod, once it runs."""
     started_at = time.monotonic()
     printed = ""
@@ -129,12 +132,12 @@ async def _wait_for_pod(kube: Kube, job: Body, seconds: int) -> str:
         await asyncio.sleep(_PAUSE_SECONDS)
 
 
-def _is_running(pod: Body) -> bool:
+def _is_running(pod: MutableBody) -> bool:
     state = container_status(pod, CLIENT_CONTAINER).get("state") or {}
     return "running" in state
 
 
-async def _explain_delay(kube: Kube, job: Body, pods: list[Body]) -> str:
+async def _explain_delay(kube: Kube, job: MutableBody, pods: list[MutableBody]) -> str:
     """The reason that the Job's pod isn't running yet. Ends the command if the Job no longer exists."""
     if await kube.get("batch/v1", "Job", job["metadata"]["namespace"], job["metadata"]["name"]) is None:
         fail("the pod stopped before a shell could be opened: check --image and --lifetime")
@@ -145,7 +148,7 @@ async def _explain_delay(kube: Kube, job: Body, pods: list[Body]) -> str:
     return f"the pod can't be created: {refusal or 'check the Events of its Job for the reason'}"
 
 
-async def _list_events(kube: Kube, body: Body) -> list[Body]:
+async def _list_events(kube: Kube, body: MutableBody) -> list[MutableBody]:
     meta = body["metadata"]
     try:
         fields = {"regarding.uid": meta["uid"]}
@@ -165,7 +168,7 @@ async def _find_missing_permissions(kube: Kube, namespace: str) -> list[str]:
     return [f"{verb} on {path}" for (verb, _, path), allowed in zip(_PERMISSIONS, answers, strict=True) if not allowed]
 
 
-async def _find_image(kube: Kube, credentials: UserCredentials, given: str | None) -> tuple[str, list[Body]]:
+async def _find_image(kube: Kube, credentials: UserCredentials, given: str | None) -> tuple[str, list[MutableBody]]:
     """The image, and the brokers' pull secrets if they are in the User's namespace."""
     cluster = credentials.cluster
     pods = []

@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 from aiohttp import web
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import MutableBody, status_of
 from sluice.api.objects import KINDS, Key, clusters_of, key_of
 from sluice.api.reasons import Reason
 from sluice.browse.cluster_and_topic_lookup import find_missing_clusters
@@ -18,7 +19,7 @@ from sluice.browse.holds import read_holds
 from sluice.cli.dashboard.replay_form import PageScope
 from sluice.cli.dashboard.requests_and_responses import answer_with, read_form
 from sluice.concurrent_tasks import iterate_cooperatively
-from sluice.kube.client import Body, Kube
+from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
 from sluice.plan.browse.cluster_view import summarise_cluster
 from sluice.plan.browse.hold_views import HoldSummary
@@ -28,7 +29,7 @@ from sluice.plan.doctor.object_advice import is_finished
 _CLUSTER: Final = "MessagingCluster"
 
 
-async def list_where_allowed(kube: Kube, kind: str, namespace: str) -> tuple[list[Body], list[str]]:
+async def list_where_allowed(kube: Kube, kind: str, namespace: str) -> tuple[list[MutableBody], list[str]]:
     """The objects of all namespaces or, with a note, of this one."""
     try:
         return await kube.list(API_VERSION, kind, None), []
@@ -41,8 +42,8 @@ async def list_where_allowed(kube: Kube, kind: str, namespace: str) -> tuple[lis
 class _Overview(NamedTuple):
     """The objects that concern a namespace by kind, the clusters that don't, and notes on what couldn't be read."""
 
-    shown: dict[str, list[Body]]
-    other_clusters: list[Body]
+    shown: dict[str, list[MutableBody]]
+    other_clusters: list[MutableBody]
     notes: list[str]
 
 
@@ -107,7 +108,7 @@ class ObjectRoutes:
             }
         )
 
-    async def _list_holds(self, namespace: str, shown: Mapping[str, Sequence[Body]]) -> list[HoldSummary]:
+    async def _list_holds(self, namespace: str, shown: Mapping[str, Sequence[MutableBody]]) -> list[HoldSummary]:
         """The holds of a namespace, and those of other namespaces on its topics or in its clusters."""
         clusters = {*map(key_of, shown[_CLUSTER]), *_list_used_clusters([*shown["Topic"], *shown["RetentionHold"]])}
         visible = await read_holds(self._kube, namespace, clusters)
@@ -116,9 +117,9 @@ class ObjectRoutes:
     async def _read_overview(self, namespace: str) -> _Overview:
         """Read the objects of a namespace, the clusters that they use, and the Archives of those clusters."""
         listings = await asyncio.gather(*(self._list(kind, namespace) for kind in KINDS))
-        shown: dict[str, list[Body]] = {}
+        shown: dict[str, list[MutableBody]] = {}
         notes_by_kind: dict[str, list[str]] = {}
-        own_objects: list[Body] = []
+        own_objects: list[MutableBody] = []
         for kind, (bodies, notes) in zip(KINDS, listings, strict=True):
             shown[kind] = bodies
             notes_by_kind[kind] = notes
@@ -133,7 +134,9 @@ class ObjectRoutes:
         shown["Archive"] = [body for body in shown["Archive"] if not own_or_used.isdisjoint(clusters_of(body))]
         return _Overview(shown, other_clusters, [note for notes in notes_by_kind.values() for note in notes])
 
-    async def _add_used_clusters(self, objects: list[Body], clusters: list[Body], notes: list[str]) -> None:
+    async def _add_used_clusters(
+        self, objects: list[MutableBody], clusters: list[MutableBody], notes: list[str]
+    ) -> None:
         """Append the clusters that ``objects`` use to ``clusters``, or a note to ``notes`` if one can't be read.
 
         A person who may not list the clusters of other namespaces may still get the ones that their objects use.
@@ -145,7 +148,7 @@ class ObjectRoutes:
             except ForbiddenError:
                 notes.append(f"you don't have permission to read {key}")
 
-    async def _list(self, kind: str, namespace: str) -> tuple[list[Body], list[str]]:
+    async def _list(self, kind: str, namespace: str) -> tuple[list[MutableBody], list[str]]:
         """Clusters and Archives, which serve other namespaces too, from all; other kinds from this one."""
         try:
             if kind in (_CLUSTER, "Archive"):
@@ -164,11 +167,11 @@ def list_troubles(body: Mapping[str, Any], now: datetime) -> list[ObjectTrouble]
     return [trouble for trouble in summarise_object(body, now).troubles if trouble.reason != Reason.RUNNING]
 
 
-def _list_used_clusters(bodies: Sequence[Body]) -> set[Key]:
+def _list_used_clusters(bodies: Sequence[MutableBody]) -> set[Key]:
     return {key for body in bodies for key in clusters_of(body)}
 
 
-async def _summarise_troubled(bodies: Sequence[Body], now: datetime) -> list[dict[str, Any]]:
+async def _summarise_troubled(bodies: Sequence[MutableBody], now: datetime) -> list[dict[str, Any]]:
     """The objects that have a problem, apart from finished jobs and dry runs."""
     return [
         summarise_object(body, now).as_json()
@@ -177,10 +180,10 @@ async def _summarise_troubled(bodies: Sequence[Body], now: datetime) -> list[dic
     ]
 
 
-def summarise_archive(body: Body, now: datetime) -> dict[str, Any]:
+def summarise_archive(body: MutableBody, now: datetime) -> dict[str, Any]:
     """An Archive at a glance. ``keep`` is the one in force, which is the spec's until the first expiry."""
-    status = body.get("status") or {}
-    verified: Body = next(
+    status = status_of(body)
+    verified: MutableBody = next(
         (condition for condition in status.get("conditions") or () if condition["type"] == "Verified"), {}
     )
     return {

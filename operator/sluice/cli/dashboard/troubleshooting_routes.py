@@ -8,7 +8,8 @@ from typing import Any, Final
 from aiohttp import web
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import KINDS, Body, Key
+from sluice.api.body import Body, status_of
+from sluice.api.objects import KINDS, Key
 from sluice.browse.session import BrowseError
 from sluice.cli.dashboard.manual import find_advice, find_runbook, read_manual
 from sluice.cli.dashboard.object_routes import list_troubles
@@ -61,7 +62,7 @@ class TroubleRoutes:
                 "cluster": body["spec"].get("clusterRef"),
                 "nameInKafka": name_in_kafka(body) if key.kind in ("Topic", "ConsumerGroup") else None,
                 "troubles": _advise(body, now),
-                "conditions": (body.get("status") or {}).get("conditions") or [],
+                "conditions": status_of(body).get("conditions") or [],
                 "events": events,
                 "manifest": format_output(head | {"spec": body["spec"]}, "yaml"),
                 "notes": notes,

@@ -13,6 +13,7 @@ from typing import Any, Final
 import yaml
 
 from sluice import __version__
+from sluice.api.body import Body, spec_of, status_of
 from sluice.cli.doctor.collect import DoctorCollector
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
@@ -33,8 +34,6 @@ _CLUSTER_KINDS: Final = (
 )
 """Kinds of objects that are created for a cluster, and found by its label."""
 _REPLAY_KINDS: Final = (("batch/v1", "Job"), ("v1", "ConfigMap"), ("v1", "Secret"))
-
-Body = Mapping[str, Any]
 
 
 class SupportBundle:
@@ -120,7 +119,7 @@ class SupportBundle:
             self._add(f"events/{namespace}.yaml", yaml.safe_dump_all(cleaned, sort_keys=False, allow_unicode=True))
 
     async def _add_logs(self, pod: Body) -> None:
-        spec = pod.get("spec") or {}
+        spec = spec_of(pod)
         for container in [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]:
             await self._add_container_logs(pod["metadata"]["namespace"], pod["metadata"]["name"], container["name"])
 
@@ -158,14 +157,14 @@ class SupportBundle:
         images = {
             container["image"]
             for pod in self._pods()
-            for container in (pod.get("spec") or {}).get("containers") or ()
+            for container in spec_of(pod).get("containers") or ()
             if container.get("image")
         }
         return {
             "at": format_time(now),
             "client": __version__,
             "kubernetes": (await self._kube.version()).get("gitVersion"),
-            "kafka": ((self._facts.cluster or {}).get("status") or {}).get("version"),
+            "kafka": status_of(self._facts.cluster or {}).get("version"),
             "images": sorted(images),
         }
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 from cryptography import x509
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import MutableBody, status_of
 from sluice.api.objects import KINDS, Key, clusters_of, key_of
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
@@ -22,8 +23,6 @@ from sluice.plan.doctor.cluster_checks import CertificateExpiry, ClusterFacts, O
 from sluice.plan.doctor.finding import parse_time
 from sluice.plan.doctor.unread_objects import FailedRead
 from sluice.plan.times import format_time
-
-Body = dict[str, Any]
 
 _ADMISSION: Final = "admissionregistration.k8s.io/v1"
 _WEBHOOKS: Final = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
@@ -74,7 +73,7 @@ class DoctorCollector:
 
     async def list_kind(
         self, api_version: str, kind: str, namespace: str | None, marks: Mapping[str, str] | None = None
-    ) -> list[Body]:
+    ) -> list[MutableBody]:
         """List the objects of a kind with the labels ``marks``; empty, and noted in ``hidden``, if that is refused."""
         try:
             return await self._kube.list(api_version, kind, namespace, marks)
@@ -82,7 +81,7 @@ class DoctorCollector:
             self.hidden[kind] = FailedRead("list", kind, namespace, is_unknown_kind=isinstance(error, NotFoundError))
             return []
 
-    async def get(self, api_version: str, kind: str, namespace: str | None, name: str) -> Body | None:
+    async def get(self, api_version: str, kind: str, namespace: str | None, name: str) -> MutableBody | None:
         """Read an object; None if it doesn't exist, or if reading is forbidden, which is noted in ``hidden``."""
         try:
             return await self._kube.get(api_version, kind, namespace, name)
@@ -90,9 +89,9 @@ class DoctorCollector:
             self.hidden[kind] = FailedRead("get", kind, namespace)
             return None
 
-    async def _objects(self) -> list[Body]:
+    async def _objects(self) -> list[MutableBody]:
         """Sluice's objects that refer to the cluster: in all namespaces or, if that is forbidden, in the cluster's."""
-        objects: list[Body] = []
+        objects: list[MutableBody] = []
         for kind in KINDS:
             if kind == self._key.kind:
                 continue
@@ -107,7 +106,7 @@ class DoctorCollector:
             objects += [body for body in bodies if self._key in clusters_of(body)]
         return objects
 
-    async def _disks(self, pods: Sequence[Body], claims: Sequence[Body]) -> list[Body]:
+    async def _disks(self, pods: Sequence[MutableBody], claims: Sequence[MutableBody]) -> list[MutableBody]:
         """PersistentVolumes of unscheduled pods: such a volume may be on a lost machine."""
         mounts = [
             mount for pod in pods if not pod["spec"].get("nodeName") for mount in pod["spec"].get("volumes") or ()
@@ -117,18 +116,18 @@ class DoctorCollector:
         disks = [await self.get("v1", "PersistentVolume", None, name) for name in names if name]
         return [body for body in disks if body is not None]
 
-    async def _classes(self, pods: Sequence[Body], claims: Sequence[Body]) -> list[Body]:
+    async def _classes(self, pods: Sequence[MutableBody], claims: Sequence[MutableBody]) -> list[MutableBody]:
         """The StorageClasses, but only if a claim is unbound or a pod unscheduled."""
-        bound = all((claim.get("status") or {}).get("phase") == "Bound" for claim in claims)
+        bound = all(status_of(claim).get("phase") == "Bound" for claim in claims)
         if bound and all(pod["spec"].get("nodeName") for pod in pods):
             return []
         return await self.list_kind("storage.k8s.io/v1", "StorageClass", None)
 
-    async def _unwritable(self, pods: Sequence[Body]) -> UnwritableCounts:
+    async def _unwritable(self, pods: Sequence[MutableBody]) -> UnwritableCounts:
         """Count leaderless and under-min-ISR partitions from the nodes' metrics. Silent nodes are skipped."""
         wanted = [("name[]", name) for name in (LEADERLESS, BELOW_MIN_ISR)]
 
-        async def scrape(pod: Body) -> dict[str, float]:
+        async def scrape(pod: MutableBody) -> dict[str, float]:
             meta = pod["metadata"]
             try:
                 return sum_metrics(
@@ -148,9 +147,9 @@ class DoctorCollector:
             int(sum(node.get(BELOW_MIN_ISR, 0) for node in counts)),
         )
 
-    async def _workers(self, objects: Sequence[Body]) -> list[Body]:
+    async def _workers(self, objects: Sequence[MutableBody]) -> list[MutableBody]:
         """Pods of the cluster's replays and Archives."""
-        found: list[Body] = []
+        found: list[MutableBody] = []
         for kind in ("ReplayJob", "Archive"):
             owners = {key_of(body) for body in objects if body["kind"] == kind}
             label = labels.owner_label(kind)
@@ -163,7 +162,7 @@ class DoctorCollector:
         deployments = await self.list_kind("apps/v1", "Deployment", None, OPERATOR)
         return [await self._operator(deployment) for deployment in deployments]
 
-    async def _operator(self, deployment: Body) -> OperatorFacts:
+    async def _operator(self, deployment: MutableBody) -> OperatorFacts:
         """Read the operator's pods, and the Lease and webhook configurations that its environment variables name."""
         namespace = deployment["metadata"]["namespace"]
         spec = deployment["spec"]
@@ -185,12 +184,12 @@ class DoctorCollector:
             webhooks=[body for body in configurations if body is not None],
         )
 
-    async def _certificates(self, cluster: Body | None) -> list[CertificateExpiry]:
+    async def _certificates(self, cluster: MutableBody | None) -> list[CertificateExpiry]:
         """Expiry times of the cluster's certificates. Nothing else in the Secrets is examined."""
         namespace = self._key.namespace
         name = self._key.name
         command = f"kubectl -n {namespace} describe messagingclusters.sluice.dev {name}"
-        status = (cluster or {}).get("status") or {}
+        status = status_of(cluster or {})
         if keys := status.get("keys"):
             # With spec.keys, certificates may be valid for only minutes. So report only those whose renewal is overdue.
             minute_ago = format_time(datetime.now(UTC) - timedelta(minutes=1))
@@ -217,10 +216,10 @@ def read_expiry_times(text: str) -> list[datetime]:
         return []
 
 
-def _user_expiries(objects: Sequence[Body]) -> list[CertificateExpiry]:
+def _user_expiries(objects: Sequence[MutableBody]) -> list[CertificateExpiry]:
     certificates = []
     for body in objects:
-        end = parse_time((body.get("status") or {}).get("certificateNotAfter"))
+        end = parse_time(status_of(body).get("certificateNotAfter"))
         if body["kind"] == "User" and end is not None:
             key = key_of(body)
             certificates.append(
@@ -229,7 +228,7 @@ def _user_expiries(objects: Sequence[Body]) -> list[CertificateExpiry]:
     return certificates
 
 
-def _read_secret_expiries(secret: Body) -> list[datetime]:
+def _read_secret_expiries(secret: MutableBody) -> list[datetime]:
     expiries: list[datetime] = []
     for key, value in (secret.get("data") or {}).items():
         if key.endswith(".crt"):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -12,6 +12,7 @@ from typing import Any, Final
 import typer
 import yaml
 
+from sluice.api.body import Body, status_of
 from sluice.api.objects import Key
 from sluice.cli.doctor.bundle import SupportBundle
 from sluice.cli.doctor.collect import DoctorCollector
@@ -32,7 +33,6 @@ _STYLE: Final = {
     Severity.WARNING: typer.colors.YELLOW,
     Severity.NOTE: typer.colors.BLUE,
 }
-Body = Mapping[str, Any]
 
 
 def run_doctor(name: str, output: str | None, bundle: Path | None, namespace: str | None, context: str | None) -> int:
@@ -130,7 +130,7 @@ def _format_key(key: Key) -> str:
 
 def read_capabilities(cluster: Body | None) -> list[Body]:
     """The features that work on an external Kafka, from the cluster's status; empty for a cluster that Sluice runs."""
-    return list(((cluster or {}).get("status") or {}).get("capabilities") or ())
+    return list(status_of(cluster or {}).get("capabilities") or ())
 
 
 def tabulate_capabilities(capabilities: Sequence[Body]) -> str:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Any, Final
 
 from sluice.api.base import API_VERSION, REQUESTED_BY
-from sluice.api.objects import Body, InvalidSpecError, clusters_of, key_of, parse_spec, ready_condition
+from sluice.api.body import Body, status_of
+from sluice.api.objects import InvalidSpecError, clusters_of, key_of, parse_spec, ready_condition
 from sluice.api.replay_phase import ReplayPhase
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import require_namespace, with_kubernetes
@@ -46,7 +47,7 @@ async def run_list_replays(kube: Kube, everywhere: bool, output: str | None, nam
 
 def _summarize_replay(body: Body) -> dict[str, Any]:
     key = key_of(body)
-    status = body.get("status") or {}
+    status = status_of(body)
     progress = status.get("progress") or {}
     ready = ready_condition(body)
     cluster = next(clusters_of(body), None)
@@ -77,14 +78,14 @@ def _name_subjects(body: Body) -> dict[str, Any]:
         return {"group": None, "sources": None, "targets": None}
     if spec.mode is Mode.REWIND:
         return {"group": spec.rewind.group, "sources": [], "targets": []}
-    dead_letter_topic = (body.get("status") or {}).get("sourceTopic")
+    dead_letter_topic = status_of(body).get("sourceTopic")
     sources = [dead_letter_topic] if dead_letter_topic else spec.sources
     return {"group": spec.source.dead_letters_of, "sources": sources, "targets": spec.targets}
 
 
 def _count_dismissed(body: Body) -> int | None:
     """The offsets that a ReplayJob has given up, some of which may have no record; None unless it has done so."""
-    status = body.get("status") or {}
+    status = status_of(body)
     if body["spec"].get("mode") != Mode.DISMISS or status.get("phase") != ReplayPhase.COMPLETED:
         return None
     offsets: int | None = (status.get("plan") or {}).get("offsets")

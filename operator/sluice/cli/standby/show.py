@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from sluice.api.archive import HandoverStatus
 from sluice.api.base import PAUSED_ANNOTATION
+from sluice.api.body import status_of
 from sluice.api.objects import Archive, Cluster, Key, key_of
 from sluice.api.restore import RestoreStatus
 from sluice.api.standby import PreviousPrimaryState, StandbyState, StandbyStatus, StrandedRange
@@ -304,7 +305,7 @@ async def _find_new_primary(kube: Kube, cluster: Cluster, handover: HandoverStat
     targets = [
         key_of(body)
         for body in await list_visible(kube, [objects.KIND], cluster.namespace, hidden)
-        if (body.get("status") or {}).get("clusterId") == handover.new_primary_kafka_id
+        if status_of(body).get("clusterId") == handover.new_primary_kafka_id
     ]
     if not targets:
         print_note(

@@ -8,6 +8,7 @@ from datetime import datetime
 
 from sluice.api.archive import ArchiveRetention
 from sluice.api.base import Condition, ConditionType
+from sluice.api.body import status_of
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key, key_of
 from sluice.api.reasons import Reason
@@ -293,7 +294,7 @@ def _find_running_restore(context: Context, archive_id: str) -> Key | None:
     for body in context.index.list("MessagingCluster"):
         if reports_standby(body):  # it never finishes, and fills a topic again if it falls behind
             continue
-        restore = (body.get("status") or {}).get("restore") or {}
+        restore = status_of(body).get("restore") or {}
         if restore.get("archiveId") == archive_id and restore.get("phase") == RestorePhase.RUNNING:
             return key_of(body)
     return None

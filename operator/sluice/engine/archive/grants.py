@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final
 
+from sluice.api.body import labels_of
 from sluice.api.objects import Key
 from sluice.archive.replay_read_grants import URL_SECONDS, ArchiveGrant, WantedRanges, build_grant, find_archived_ends
 from sluice.engine.runtime.bulk import get_readable
@@ -214,7 +215,7 @@ async def _restart_workers(kube: Kube, meta: Mapping[str, Any], amendments: int)
 
     job_name = annotations[WORKER_JOB]
     job = await kube.get("batch/v1", "Job", namespace, job_name)
-    if job is not None and (job["metadata"].get("labels") or {}).get(labels.MANAGED_BY) == "sluice":
+    if job is not None and labels_of(job).get(labels.MANAGED_BY) == "sluice":
         await kube.delete("batch/v1", "Job", namespace, job_name, uid=job["metadata"]["uid"])
 
     done = {"metadata": {"annotations": {RESTARTED_FOR: str(amendments)}}}

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION, ArchiveErasures, CommitMark, KeyReplacement
 from sluice.api.base import ConditionType
+from sluice.api.body import spec_of
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import BucketRefusedError
@@ -316,7 +317,7 @@ def _list_topic_names(scan: ArchiveScan, request: KeyRequest, text: str) -> set[
         return {request.topic}
     namespace, _, name = request.replay.partition("/")
     job = scan.context.index.get(Key("ReplayJob", namespace, name)) or {}
-    source = (job.get("spec") or {}).get("source") or {}
+    source = spec_of(job).get("source") or {}
     if "archive" not in source:
         message = (
             f"{REPLACE_KEYS_ANNOTATION}: {text}: there is no ReplayJob {request.replay} that reads an archive. Use"

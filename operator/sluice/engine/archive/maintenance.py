@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from sluice.api.body import status_of
 from sluice.api.objects import Archive
 from sluice.engine.archive.writer import ARCHIVE_WORKERS
 from sluice.engine.runtime.reconciler import Context
@@ -103,7 +104,7 @@ async def _observe(context: Context, objects: WorkerObjects, job: Mapping[str, A
         return MaintenanceState(error=failure[1])
 
     pod = next((pod for pod in pods if not has_ended(pod)), None)
-    has_succeeded = (job.get("status") or {}).get("succeeded")
+    has_succeeded = status_of(job).get("succeeded")
     if has_succeeded or (pod is not None and is_lost(pod, now)):
         await delete_worker_job(kube, objects)  # its pod is gone, so the next pass runs the task again
         return MaintenanceState()

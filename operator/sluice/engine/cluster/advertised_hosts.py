@@ -6,9 +6,9 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from sluice.api.body import MutableBody, labels_of
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, names, revision
-from sluice.manifests.metadata import Body
 from sluice.manifests.statefulset import files_of
 
 _ADVERTISED: Final = re.compile(r"^advertised\.listeners=(.*)$", re.MULTILINE)
@@ -45,13 +45,13 @@ def listeners_in_use(objects: ClusterObjects) -> list[str]:
     return list(dict.fromkeys(name for _, name, _ in _advertised_addresses(objects)))
 
 
-def lacks_addresses(objects: ClusterObjects, present: Body, wanted: Body) -> bool:
+def lacks_addresses(objects: ClusterObjects, present: MutableBody, wanted: MutableBody) -> bool:
     """Whether a node's ``wanted`` StatefulSet has an advertised address or a controller that its present one lacks."""
     known = _read_addresses(objects, present)
     return bool(known) and not _read_addresses(objects, wanted) <= known
 
 
-def _read_addresses(objects: ClusterObjects, stateful_set: Body) -> set[str]:
+def _read_addresses(objects: ClusterObjects, stateful_set: MutableBody) -> set[str]:
     addresses = set()
     for name in files_of(stateful_set):
         config_map = objects.get("ConfigMap", name) or {}
@@ -62,11 +62,11 @@ def _read_addresses(objects: ClusterObjects, stateful_set: Body) -> set[str]:
 
 
 def _advertised_addresses(
-    objects: ClusterObjects, list_files: Callable[[Body], set[str]] = files_of
+    objects: ClusterObjects, list_files: Callable[[MutableBody], set[str]] = files_of
 ) -> Iterator[tuple[int, str, str]]:
     """Node id, name of the listener and ``host:port``, from the configurations with which brokers run."""
     for stateful_set in objects.all("StatefulSet"):
-        node_id = str((stateful_set["metadata"].get("labels") or {}).get(labels.NODE_ID, ""))
+        node_id = str(labels_of(stateful_set).get(labels.NODE_ID, ""))
         for name in list_files(stateful_set):
             config_map = objects.get("ConfigMap", name) or {}
             properties = (config_map.get("data") or {}).get("server.properties", "")

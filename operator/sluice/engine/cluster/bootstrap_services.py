@@ -10,6 +10,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from sluice.api.base import Condition, ConditionType
+from sluice.api.body import MutableBody, labels_of
 from sluice.api.cluster import BootstrapService
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.reasons import Reason
@@ -22,7 +23,6 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import stored_chain
 from sluice.manifests import labels, names, services
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import files_of
 from sluice.manifests.strimzi_objects import belongs_to_strimzi
@@ -62,11 +62,11 @@ def list_kept_bootstrap_services(objects: ClusterObjects, kafka_id: str) -> set[
     return kept
 
 
-def _is_bootstrap_service(body: Body) -> bool:
-    return bool((body["metadata"].get("labels") or {}).get(labels.PART) == services.BOOTSTRAP_PART)
+def _is_bootstrap_service(body: MutableBody) -> bool:
+    return bool(labels_of(body).get(labels.PART) == services.BOOTSTRAP_PART)
 
 
-def _read_kafka_id(body: Body) -> str | None:
+def _read_kafka_id(body: MutableBody) -> str | None:
     kafka_id: str | None = (body["metadata"].get("annotations") or {}).get(labels.CLUSTER_ID_ANNOTATION)
     return kafka_id
 
@@ -122,7 +122,7 @@ class BootstrapServices:
         await self._objects.ensure(body)
         return []
 
-    def _find_listener_service(self, listener: Listener) -> Body | None:
+    def _find_listener_service(self, listener: Listener) -> MutableBody | None:
         return self._objects.get("Service", names.bootstrap_service(self._cluster.name, listener.name))
 
     async def _observe(self, entry: BootstrapService, served: Sequence[_ServedNames]) -> BootstrapName:

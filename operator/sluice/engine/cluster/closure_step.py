@@ -5,7 +5,8 @@ from __future__ import annotations
 import logging
 from typing import Final
 
-from sluice.api.objects import Body, Cluster, key_of
+from sluice.api.body import Body
+from sluice.api.objects import Cluster, key_of
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, KafkaRefusedError

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
 
+from sluice.api.body import MutableBody
 from sluice.api.cluster import Role
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodesView, VoterState
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.cluster.controllers import (
     AddVoter,
@@ -112,7 +112,7 @@ def observe_departure(
     )
 
 
-def _controllers(objects: ClusterObjects, kind: str) -> dict[int, Body]:
+def _controllers(objects: ClusterObjects, kind: str) -> dict[int, MutableBody]:
     return {
         int(body["metadata"]["labels"][labels.NODE_ID]): body
         for body in objects.all(kind)

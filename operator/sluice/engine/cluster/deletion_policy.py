@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from datetime import datetime
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.api.objects import Cluster, Key
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.keys.expiry_metrics import export_stored_expiry
@@ -22,7 +23,6 @@ from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.node_measurements import refresh_node_readiness
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body
 from sluice.plan.late_requests import REQUEST_LIMIT, REQUEST_LIMIT_TEXT
 from sluice.plan.text import name_items
 
@@ -133,7 +133,7 @@ class ClusterData:
         self._context.events.publish(cluster, "Warning", "VolumesKept", message)
 
 
-def _was_deleted_in_time(claim: Body, deadline: datetime) -> bool:
+def _was_deleted_in_time(claim: MutableBody, deadline: datetime) -> bool:
     """Whether a claim was deleted while the request was valid. At any other time, somebody else has deleted it."""
     deleted = claim["metadata"].get("deletionTimestamp")
     return deleted is not None and deadline - REQUEST_LIMIT <= datetime.fromisoformat(deleted) <= deadline
@@ -157,7 +157,7 @@ def _is_orphaning(cluster: Cluster, objects: ClusterObjects) -> bool:
     )
 
 
-def _volumes(cluster: Cluster, objects: ClusterObjects) -> Iterator[Body]:
+def _volumes(cluster: Cluster, objects: ClusterObjects) -> Iterator[MutableBody]:
     """Volumes with this cluster's data, also of pools that have left the spec."""
     identity = objects.read_secret(names.identity_secret(cluster.name))
     ours = {identity.get("cluster-id"), cluster.status.cluster_id} - {None}
@@ -167,7 +167,7 @@ def _volumes(cluster: Cluster, objects: ClusterObjects) -> Iterator[Body]:
             yield body
 
 
-def _secrets(objects: ClusterObjects) -> Iterator[Body]:
+def _secrets(objects: ClusterObjects) -> Iterator[MutableBody]:
     """Secrets that outlive a cluster, the identity last."""
     name = objects.cluster.name
     for secret in (

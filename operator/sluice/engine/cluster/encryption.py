@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.api.cluster import NodePool
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.objects import ClusterObjects
@@ -14,7 +15,6 @@ from sluice.engine.runtime.errors import UserError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.cluster.encryption import (
     EncryptionVerdict,
@@ -50,7 +50,7 @@ class PoolEncryption:
         """Whether the node gets no new volume, because its StorageClass isn't known to encrypt."""
         return node.pool.name in self.verdicts and self.verdicts[node.pool.name].storage_class is None
 
-    def with_class(self, node: Node, claim: Body) -> Body:
+    def with_class(self, node: Node, claim: MutableBody) -> MutableBody:
         """The new claim with the checked StorageClass set explicitly, since the default class may change."""
         verdict = self.verdicts.get(node.pool.name)
         return claim | {"spec": claim["spec"] | {"storageClassName": verdict.storage_class}} if verdict else claim
@@ -94,7 +94,9 @@ async def check_encryption(
     return list_encryption_problems(verdicts, pools, None if old is None else find_encrypted_pools(old))
 
 
-async def _verdicts(kube: Kube, pools: Sequence[NodePool], claims: Sequence[Body]) -> dict[str, EncryptionVerdict]:
+async def _verdicts(
+    kube: Kube, pools: Sequence[NodePool], claims: Sequence[MutableBody]
+) -> dict[str, EncryptionVerdict]:
     requiring = [pool for pool in pools if pool.storage.encryption is not None]
     try:
         classes = await kube.list("storage.k8s.io/v1", "StorageClass") if requiring else []

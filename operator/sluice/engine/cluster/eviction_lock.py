@@ -6,6 +6,7 @@ reads the pods again, before it takes a node down or allows other evictions.
 
 from __future__ import annotations
 
+from sluice.api.body import labels_of, status_of
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, names, pdb_and_network_policies
 from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, find_disrupted_pods
@@ -31,9 +32,9 @@ async def block_evictions(objects: ClusterObjects) -> list[str]:
     body = await objects.kube.get(
         "policy/v1", "PodDisruptionBudget", cluster.namespace, names.disruption_budget(cluster.name)
     )
-    granted = ((body or {}).get("status") or {}).get("disruptedPods") or {}
+    granted = status_of(body or {}).get("disruptedPods") or {}
     pods = await objects.kube.list("v1", "Pod", cluster.namespace, labels.nodes_selector(cluster.name))
-    known = [pod for pod in objects.all("Pod") if labels.NODE_ID in (pod["metadata"].get("labels") or {})]
+    known = [pod for pod in objects.all("Pod") if labels.NODE_ID in labels_of(pod)]
     return sorted({*granted, *find_disrupted_pods(known, pods)})
 
 

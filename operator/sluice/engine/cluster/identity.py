@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.objects import ClusterObjects, record_identity
@@ -99,8 +100,8 @@ def _has_run(objects: ClusterObjects) -> bool:
     """Whether a node may have written anything: one runs, or has ever had a volume."""
     volumes = objects.all("PersistentVolumeClaim")
     pods = objects.all("Pod")
-    return any((body.get("spec") or {}).get("volumeName") for body in volumes) or any(
-        (pod.get("status") or {}).get("phase") == "Running" for pod in pods
+    return any(spec_of(body).get("volumeName") for body in volumes) or any(
+        status_of(pod).get("phase") == "Running" for pod in pods
     )
 
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+from sluice.api.body import labels_of
 from sluice.api.objects import Key
 from sluice.api.upgrade import Upgrade
 from sluice.engine.cluster.objects import ClusterObjects
@@ -81,7 +82,7 @@ def _find_unready_broker_pods(objects: ClusterObjects) -> dict[str, Mapping[str,
     """The pods of brokers that aren't serving and aren't being deleted, by the node's name."""
     unready: dict[str, Mapping[str, Any]] = {}
     for stateful_set in objects.all("StatefulSet"):
-        if labels.BROKER not in (stateful_set["metadata"].get("labels") or {}):
+        if labels.BROKER not in labels_of(stateful_set):
             continue
         name = stateful_set["metadata"]["name"]
         pod = objects.get("Pod", names.pod(name))

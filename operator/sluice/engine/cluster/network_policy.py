@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from sluice.api.body import MutableBody
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.settings import Settings
 from sluice.manifests import names
-from sluice.manifests.metadata import Body
 from sluice.manifests.pdb_and_network_policies import POLICY_API_VERSION, network_policy, read_separate_rules
 from sluice.plan.cluster.listener_peers import plan_client_ports
 
@@ -44,7 +44,7 @@ async def ensure_network_policy(
     await objects.ensure(policy)
 
 
-async def _read_policy(objects: ClusterObjects) -> Body | None:
+async def _read_policy(objects: ClusterObjects) -> MutableBody | None:
     cluster = objects.cluster
     name = names.network_policy(cluster.name)
     present = await objects.kube.get(POLICY_API_VERSION, "NetworkPolicy", cluster.namespace, name)

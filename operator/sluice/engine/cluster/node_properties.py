@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from sluice.api.body import MutableBody, labels_of
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, node_files
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.node_files import CONFIG_PART, PROPERTIES
 from sluice.manifests.statefulset import files_of
@@ -12,13 +12,13 @@ from sluice.plan.cluster.broker_config import read_broker_count
 from sluice.plan.cluster.thread_counts import with_thread_counts
 
 
-def build_properties(objects: ClusterObjects, node: Node, properties: str) -> Body:
+def build_properties(objects: ClusterObjects, node: Node, properties: str) -> MutableBody:
     """The ConfigMap with the configuration that the spec asks for."""
     owner = objects.cluster.owner_reference()
     return node_files.config_map(node, properties, owner, named_after=with_thread_counts(properties, {}))
 
 
-async def ensure_properties(objects: ClusterObjects, node: Node, wanted: Body) -> None:
+async def ensure_properties(objects: ClusterObjects, node: Node, wanted: MutableBody) -> None:
     """Apply a ConfigMap of `build_properties`.
 
     The node's other ConfigMaps get the same thread counts, since it starts with one of them until it is upgraded, and
@@ -56,12 +56,12 @@ def count_configured_brokers(objects: ClusterObjects) -> int:
 def list_broker_properties(objects: ClusterObjects) -> list[str]:
     """The ``server.properties`` with which brokers run, or are about to start."""
     nodes = [*objects.all("StatefulSet"), *objects.all("Pod")]
-    brokers = [body for body in nodes if (body["metadata"].get("labels") or {}).get(labels.BROKER) == "true"]
+    brokers = [body for body in nodes if labels_of(body).get(labels.BROKER) == "true"]
     config_maps = [objects.get("ConfigMap", name) for name in {name for body in brokers for name in files_of(body)}]
     return [(body.get("data") or {}).get(PROPERTIES, "") for body in config_maps if body is not None]
 
 
-def _is_config_of(config_map: Body, node: Node) -> bool:
-    marks = config_map["metadata"].get("labels") or {}
+def _is_config_of(config_map: MutableBody, node: Node) -> bool:
+    marks = labels_of(config_map)
     is_own = marks.get(labels.PART) == CONFIG_PART and marks.get(labels.NODE_ID) == str(node.id)
     return is_own and PROPERTIES in (config_map.get("data") or {})

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, cast
 
+from sluice.api.body import annotations_of, labels_of
 from sluice.api.cluster import MESSAGING_CLUSTER, MessagingClusterStatus
 from sluice.api.node_audit import NodeAudit, NodeAuditEntry
 from sluice.api.node_requests import DRAIN_ANNOTATION, DrainState, parse_drain
@@ -25,7 +26,6 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
-from sluice.plan.admission_of_request_annotations import annotations_of
 from sluice.plan.cluster.failover.sick_leader_stops import find_kept_stop
 from sluice.plan.cluster.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.node_requests.audit import build_restart_entry, list_drain_entries
@@ -169,7 +169,7 @@ def _read_pods(objects: ClusterObjects) -> dict[int, NodePod]:
     kept = find_kept_stop(objects.cluster.status.sick_leader_stops)
     for body in objects.all("StatefulSet"):
         name = body["metadata"]["name"]
-        node = (body["metadata"].get("labels") or {}).get(labels.NODE_ID)
+        node = labels_of(body).get(labels.NODE_ID)
         if kept is not None and node == str(kept.broker) and body["spec"].get("replicas") == 0:
             pods[kept.broker] = NodePod(name, None)
         elif node and body["spec"].get("replicas") != 0:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sluice import __version__
+from sluice.api.body import MutableBody, labels_of, status_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.api.listener import Listener
 from sluice.api.objects import Cluster
@@ -35,7 +36,6 @@ from sluice.engine.cluster.volume_claims import ensure_claims
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.settings import Settings
 from sluice.manifests import labels, names, node_files, revision, services, statefulset
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.pods import add_pull_secrets
 from sluice.plan.certificates import node_names
@@ -219,13 +219,13 @@ class NodeBuilder:
         )
 
     async def _configure_nodes(
-        self, nodes: Sequence[Node], configs: Mapping[int, Body], tls_secrets: Mapping[int, str], version: str
-    ) -> dict[int, Body]:
+        self, nodes: Sequence[Node], configs: Mapping[int, MutableBody], tls_secrets: Mapping[int, str], version: str
+    ) -> dict[int, MutableBody]:
         """Write the nodes' ConfigMaps, and return their desired StatefulSets by node id.
 
         A node without an entry in ``configs`` or in ``tls_secrets`` keeps its present StatefulSet, if it has one.
         """
-        stateful_sets: dict[int, Body] = {}
+        stateful_sets: dict[int, MutableBody] = {}
         for node in nodes:
             if node.id in configs and node.id in tls_secrets:
                 await self._ensure_config(node, configs[node.id])
@@ -241,7 +241,7 @@ class NodeBuilder:
         for node in nodes:
             stateful_set = self._objects.get("StatefulSet", node.name)
             if stateful_set is not None:
-                roles = stateful_set["metadata"].get("labels") or {}
+                roles = labels_of(stateful_set)
                 running.append(replace(node, broker=labels.BROKER in roles, controller=labels.CONTROLLER in roles))
         running_ids = {node.id for node in running}
         return running, [node for node in nodes if node.id not in running_ids]
@@ -265,7 +265,7 @@ class NodeBuilder:
         self, nodes: Sequence[Node], where: Addresses, kept: Collection[int], *, has_authorities: bool
     ) -> dict[int, str]:
         """The name of each node's TLS Secret, by id. A node whose new Secret can't be written keeps its present one."""
-        wanted: dict[int, Body] = {}
+        wanted: dict[int, MutableBody] = {}
         if has_authorities:
             with self._objects.attempt():
                 wanted = await self._keys.ensure_tls_secrets(nodes, where.hosts, kept)
@@ -282,7 +282,7 @@ class NodeBuilder:
         return secrets
 
     async def _ensure_keystores(
-        self, nodes: Sequence[Node], where: Addresses, configs: Mapping[int, Body], own: PresentedCertificates
+        self, nodes: Sequence[Node], where: Addresses, configs: Mapping[int, MutableBody], own: PresentedCertificates
     ) -> None:
         """Write the keystores that brokers reload. ``configs`` has each node's ConfigMap, by id.
 
@@ -304,7 +304,7 @@ class NodeBuilder:
         ]
         await self._keys.ensure_listeners(wants)
 
-    async def _ensure_config(self, node: Node, config: Body) -> None:
+    async def _ensure_config(self, node: Node, config: MutableBody) -> None:
         """Write a node's ConfigMap. A new one is left out if an object that it refers to couldn't be written.
 
         The node can't restart with a ConfigMap that doesn't exist, so it keeps its present configuration until then.
@@ -316,11 +316,11 @@ class NodeBuilder:
         with self._objects.attempt(node.name):
             await ensure_properties(self._objects, node, config)
 
-    def _is_mounted(self, node: Node, config: Body) -> bool:
+    def _is_mounted(self, node: Node, config: MutableBody) -> bool:
         present = self._objects.get("StatefulSet", node.name)
         return present is not None and config["metadata"]["name"] in statefulset.files_of(present)
 
-    def _stateful_set(self, node: Node, files: statefulset.NodeFileSources, version: str) -> Body:
+    def _stateful_set(self, node: Node, files: statefulset.NodeFileSources, version: str) -> MutableBody:
         spec = self._cluster.spec
         body = statefulset.node_stateful_set(
             node,
@@ -400,7 +400,7 @@ class NodeBuilder:
             if meta["name"] not in used and node_id not in spared_node_ids:
                 await self._objects.discard(body)
 
-    async def _ensure_service(self, body: Body, brokers: Sequence[Node]) -> None:
+    async def _ensure_service(self, body: MutableBody, brokers: Sequence[Node]) -> None:
         """Apply a Service of one broker, or of all brokers."""
         node_id = body["metadata"]["labels"].get(labels.NODE_ID)
         broker = next((node for node in brokers if str(node.id) == node_id), None)
@@ -424,7 +424,7 @@ class NodeBuilder:
             for _, name in sorted(staying.items())
         ]
 
-    def _build_config(self, node: Node, desired: DesiredNodes) -> Body:
+    def _build_config(self, node: Node, desired: DesiredNodes) -> MutableBody:
         shared = broker_config.ClusterConfig(
             controllers=self._controllers(desired),
             brokers=desired.count_brokers_for_defaults(self._cluster.spec),
@@ -437,7 +437,7 @@ class NodeBuilder:
         endpoints = broker_config.endpoints(node, self._cluster.spec.listeners, advertised)
         return build_properties(self._objects, node, broker_config.server_properties(node, endpoints, shared))
 
-    def _list_files(self, node: Node, config: Body, tls_secret: str) -> statefulset.NodeFileSources:
+    def _list_files(self, node: Node, config: MutableBody, tls_secret: str) -> statefulset.NodeFileSources:
         return statefulset.NodeFileSources(
             config["metadata"]["name"],
             tls_secret,
@@ -452,7 +452,7 @@ def nodes_present(objects: ClusterObjects) -> dict[int, str]:
     pool_by_node = {}
     for kind in ("StatefulSet", "PersistentVolumeClaim"):
         for body in objects.all(kind):
-            marks = body["metadata"].get("labels") or {}
+            marks = labels_of(body)
             ends = "deletionTimestamp" in body["metadata"]
             ends |= labels.RETIRED_ANNOTATION in (body["metadata"].get("annotations") or {})
             if not ends and str(marks.get(labels.NODE_ID, "")).isdigit():
@@ -460,14 +460,14 @@ def nodes_present(objects: ClusterObjects) -> dict[int, str]:
     return pool_by_node
 
 
-async def delete_unused_files(objects: ClusterObjects, desired: Iterable[Body]) -> None:
+async def delete_unused_files(objects: ClusterObjects, desired: Iterable[MutableBody]) -> None:
     """Delete configurations and keys of revisions that neither a StatefulSet, nor a pod, nor the spec refers to."""
     used: set[str] = set()
     for body in (*desired, *objects.all("StatefulSet"), *objects.all("Pod")):
         used |= revision.all_files_of(body)
     for kind in ("ConfigMap", "Secret"):
         for body in objects.all(kind):
-            part = (body["metadata"].get("labels") or {}).get(labels.PART)
+            part = labels_of(body).get(labels.PART)
             if part in _FILE_PARTS and body["metadata"]["name"] not in used:
                 await objects.discard(body)
 
@@ -481,7 +481,7 @@ def memory_limit(pool: NodePool) -> int | None:
         return None
 
 
-def _address(service: Body | None, in_use: str | None) -> ServiceAddress:
+def _address(service: MutableBody | None, in_use: str | None) -> ServiceAddress:
     """A Service's port and host. Of several hosts, the one in use stays: another one would restart every broker.
 
     It also stays until a deleted Service is replaced, so that the broker's certificate can be renewed in the meantime.
@@ -497,8 +497,8 @@ def _address(service: Body | None, in_use: str | None) -> ServiceAddress:
     return ServiceAddress(node_port, in_use if is_deleted else None)
 
 
-def _list_load_balancer_hosts(service: Body) -> list[str]:
-    load_balancer = (service.get("status") or {}).get("loadBalancer") or {}
+def _list_load_balancer_hosts(service: MutableBody) -> list[str]:
+    load_balancer = status_of(service).get("loadBalancer") or {}
     hosts = [entry.get("hostname") or entry.get("ip") for entry in load_balancer.get("ingress") or []]
     return [host for host in hosts if host]
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.base import FIELD_MANAGER
+from sluice.api.body import MutableBody
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
@@ -21,7 +22,7 @@ from sluice.kube.client import Kube
 from sluice.kube.compare import needs_apply
 from sluice.kube.errors import ConflictError, ForbiddenError, InvalidError, KubeError
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, decode_secret, encode_secret_data, metadata, secret
+from sluice.manifests.metadata import decode_secret, encode_secret_data, metadata, secret
 from sluice.manifests.pods import PodDependency
 from sluice.manifests.strimzi_objects import belongs_to_strimzi
 from sluice.plan.cluster.external_pod_mutations import with_rewritten_images
@@ -132,8 +133,8 @@ class ClusterObjects:
         self._failed_nodes: set[str] = set()
         # By kind and name: the objects whose update has failed, and all objects as they were last read or written.
         self._outdated: set[tuple[str, str]] = set()
-        self._found: dict[tuple[str, str], Body] = {}
-        self._decoded: dict[str, tuple[Body | None, dict[str, str]]] = {}
+        self._found: dict[tuple[str, str], MutableBody] = {}
+        self._decoded: dict[str, tuple[MutableBody | None, dict[str, str]]] = {}
         ours = labels.cluster_labels(cluster.name)
         # The labels by which an object is recognized as this cluster's.
         self._marks = {key: ours[key] for key in (labels.NAME, labels.MANAGED_BY, labels.CLUSTER)}
@@ -166,7 +167,7 @@ class ClusterObjects:
         for body in filter(self.is_ours, bodies):
             self._remember(body)
 
-    def get(self, kind: str, name: str) -> Body | None:
+    def get(self, kind: str, name: str) -> MutableBody | None:
         """An object, or None if there is none."""
         return self._found.get((kind, name))
 
@@ -178,7 +179,7 @@ class ClusterObjects:
             known = self._decoded[name] = body, decode_secret(body)
         return dict(known[1])
 
-    def all(self, kind: str) -> list[Body]:
+    def all(self, kind: str) -> list[MutableBody]:
         """All objects of a kind, by name."""
         return [self._found[key] for key in sorted(key for key in self._found if key[0] == kind)]
 
@@ -234,7 +235,7 @@ class ClusterObjects:
         message = f"Sluice has found {format_count(len(others), 'more problem')} with the cluster's objects"
         return [*problems[:_MOST_PROBLEMS], Problem(others[0].reason, message, others[0].waiting)]
 
-    async def ensure(self, desired: Mapping[str, Any]) -> Body:
+    async def ensure(self, desired: Mapping[str, Any]) -> MutableBody:
         """Apply an object if it differs from ``desired``, and return it as stored.
 
         Raises:
@@ -261,7 +262,7 @@ class ClusterObjects:
         self._outdated.discard((kind, name))
         return self._remember(stored)
 
-    async def create(self, body: Mapping[str, Any]) -> Body:
+    async def create(self, body: Mapping[str, Any]) -> MutableBody:
         """Create an object that must never be overwritten; if it exists already, return the stored object.
 
         Raises:
@@ -272,7 +273,7 @@ class ClusterObjects:
         self.refuse_foreign(stored_body)
         return self._remember(stored_body)
 
-    async def patch(self, body: Mapping[str, Any], patch: Mapping[str, Any]) -> Body:
+    async def patch(self, body: Mapping[str, Any], patch: Mapping[str, Any]) -> MutableBody:
         """Patch an object, provided that it hasn't changed since ``body`` was read.
 
         Raises:
@@ -306,12 +307,12 @@ class ClusterObjects:
             with self.attempt():
                 await self.delete(body)
 
-    def retained_secret(self, name: str, data: Mapping[str, str]) -> Body:
+    def retained_secret(self, name: str, data: Mapping[str, str]) -> MutableBody:
         """A Secret that Kubernetes doesn't delete with the cluster."""
         marks = labels.retained_labels(labels.cluster_labels(self.cluster.name))
         return secret(metadata(name, self.cluster.namespace, marks), data)
 
-    def owned_secret(self, name: str, data: Mapping[str, str]) -> Body:
+    def owned_secret(self, name: str, data: Mapping[str, str]) -> MutableBody:
         """A Secret that Kubernetes deletes with the cluster."""
         marks = labels.cluster_labels(self.cluster.name)
         owner = self.cluster.owner_reference()
@@ -377,7 +378,7 @@ class ClusterObjects:
     def _has_nodes(self) -> bool:
         return any(not self._is_of_earlier_cluster(body) for body in self.all("StatefulSet"))
 
-    def _remember(self, body: Body) -> Body:
+    def _remember(self, body: MutableBody) -> MutableBody:
         self._found[(body["kind"], body["metadata"]["name"])] = body
         return body
 

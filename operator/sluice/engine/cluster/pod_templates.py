@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.api.cluster import NodePool
 from sluice.api.containers import OWN_VOLUMES
 from sluice.api.pods import PodTemplate
@@ -20,7 +21,6 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels, revision
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.pods import PodDependency, needs_of, own_needs_of
 from sluice.manifests.statefulset import NodeFileSources, node_stateful_set
@@ -46,7 +46,7 @@ class TemplateTrial:
     """A StatefulSet for a dry run, and the field of the cluster's spec that its pod template comes from."""
 
     where: str
-    stateful_set: Body
+    stateful_set: MutableBody
 
 
 def list_template_trials(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[TemplateTrial]:
@@ -66,7 +66,7 @@ async def run_template_trials(kube: Kube, trials: Iterable[TemplateTrial]) -> li
         return []
 
 
-def _stateful_set(namespace: str, pool: NodePool, template: PodTemplate) -> Body:
+def _stateful_set(namespace: str, pool: NodePool, template: PodTemplate) -> MutableBody:
     """The StatefulSet of a node, with a name that none has."""
     stateful_set = node_stateful_set(
         Node("trial", namespace, pool, 0),
@@ -116,7 +116,7 @@ def _place_in_spec(field: str, where: str) -> str:
     return f"{where}.{in_pod}"
 
 
-async def note_missing_needs(objects: ClusterObjects, wanted: Iterable[Body] = ()) -> None:
+async def note_missing_needs(objects: ClusterObjects, wanted: Iterable[MutableBody] = ()) -> None:
     """Set ``objects.absent`` to the objects that pods of the ``wanted``, present or previous templates would lack."""
     before = [template for body in objects.all("StatefulSet") for template in revision.templates_of(body)]
     bodies = [*wanted, *before]

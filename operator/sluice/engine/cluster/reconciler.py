@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 
+from sluice.api.body import MutableBody
 from sluice.api.objects import Cluster, Key
 from sluice.api.placement import Transfer
 from sluice.engine.cluster.bootstrap_services import BootstrapServices
@@ -86,7 +87,7 @@ from sluice.engine.runtime.broker_volumes import add_broker_volumes
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.import_requests import InventoryRequests
-from sluice.engine.runtime.index import Body, IndexChange
+from sluice.engine.runtime.index import IndexChange
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.standby.metrics import measure_stored_standby
 from sluice.engine.topic.retention_classes import warn_of_longer_retention
@@ -150,7 +151,7 @@ class ClusterReconciler:
         if cluster is not None and cluster.spec.external is None:
             self._context.enqueue(key)
 
-    def _on_index_change(self, key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
+    def _on_index_change(self, key: Key, _: IndexChange, before: MutableBody | None, after: MutableBody | None) -> None:
         """Stop all writes to a cluster that turns read-only: with a spec that can't be read, it isn't reconciled."""
         if key.kind == self.kind and says_read_only(after) and not says_read_only(before):
             self._probing.stop_probe(key)

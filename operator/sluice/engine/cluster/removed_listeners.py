@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from sluice.api.body import MutableBody, labels_of
 from sluice.engine.cluster.advertised_hosts import addresses_of_listener
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses, group_ports
 from sluice.plan.cluster.removed_listeners import (
@@ -54,7 +54,7 @@ class RemovedListeners:
         """Names of the listeners whose Services also serve the clients of a removed listener."""
         return list_successors(self._listeners, self._removed, [node.id for node in brokers])
 
-    def list_services(self, brokers: Sequence[Node]) -> list[Body]:
+    def list_services(self, brokers: Sequence[Node]) -> list[MutableBody]:
         """Their bootstrap Services, and their Services of these brokers."""
         removed = self._names
         ids = {None, *(str(node.id) for node in brokers)}
@@ -64,7 +64,7 @@ class RemovedListeners:
             if _listener_of(body) in removed and body["metadata"]["labels"].get(labels.NODE_ID) in ids
         ]
 
-    def list_routed_services(self, brokers: Sequence[Node]) -> list[Body]:
+    def list_routed_services(self, brokers: Sequence[Node]) -> list[MutableBody]:
         """The Services that keep their TLSRoutes. A Gateway can use only one route for each host name and port."""
         ids = [node.id for node in brokers]
         taken = {
@@ -80,6 +80,6 @@ class RemovedListeners:
         return replace(addresses, removed=self._names, abandoned=self._abandoned)
 
 
-def _listener_of(service: Body) -> str | None:
-    name: str | None = (service["metadata"].get("labels") or {}).get(labels.LISTENER)
+def _listener_of(service: MutableBody) -> str | None:
+    name: str | None = labels_of(service).get(labels.LISTENER)
     return name

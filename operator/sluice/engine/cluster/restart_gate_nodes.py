@@ -7,12 +7,12 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.body import MutableBody, labels_of, status_of
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import why_stale
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body
 from sluice.plan.cluster.failover.termination_message import read_full_disk, termination_message
 from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
 from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, find_unused_nodes
@@ -32,7 +32,7 @@ def add_leftover_nodes(objects: ClusterObjects, view: NodesView, now: datetime) 
     known = {member.node.id for member in view.members}
     leftover = []
     for body in objects.all("StatefulSet"):
-        node_id = (body["metadata"].get("labels") or {}).get(labels.NODE_ID)
+        node_id = labels_of(body).get(labels.NODE_ID)
         if node_id and int(node_id) not in known:
             leftover.append(_observe_leftover(objects, body, now))
     return replace(
@@ -91,7 +91,7 @@ def _as_idle(objects: ClusterObjects, node: NodeState, view: NodesView) -> NodeS
     return replace(node, idle=True, why_stale=why_stale(stateful_set["spec"]["template"], view.bodies.get(node.id)))
 
 
-def _observe_leftover(objects: ClusterObjects, stateful_set: Body, now: datetime) -> NodeState:
+def _observe_leftover(objects: ClusterObjects, stateful_set: MutableBody, now: datetime) -> NodeState:
     """Describe a node that has left the spec but still exists, from its StatefulSet, pod and volume."""
     name = stateful_set["metadata"]["name"]
     marks = stateful_set["metadata"]["labels"]
@@ -137,13 +137,13 @@ def _add_pod_facts(objects: ClusterObjects, node: NodeState, now: datetime) -> N
     may_recover = recovery is not None and not recovery.recovering and recovery.is_worth_waiting_for(now)
     return replace(
         node,
-        stopping="deletionTimestamp" in pod["metadata"] or (pod.get("status") or {}).get("phase") == "Pending",
+        stopping="deletionTimestamp" in pod["metadata"] or status_of(pod).get("phase") == "Pending",
         overdue=since is not None and now - since >= _RETURN_TIME and not may_recover,
         hung=_is_hung(objects, node, pod, now),
     )
 
 
-def _is_hung(objects: ClusterObjects, node: NodeState, pod: Body, now: datetime) -> bool:
+def _is_hung(objects: ClusterObjects, node: NodeState, pod: MutableBody, now: datetime) -> bool:
     """Whether a broker has been away for minutes, according to the status, while its pod was ready."""
     away = next((known.away_since for known in objects.cluster.status.nodes if known.id == node.id), None)
     ready = serving_since(pod)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.api.certificates import NOUNS, FirstExpiry, KeysStatus, Subject
 from sluice.api.cluster import MessagingClusterSpec, NodeStatus
 from sluice.api.failover import SickLeader, SickLeaderStop, UncleanElectionRecord
@@ -17,7 +18,6 @@ from sluice.api.placement import Transfer
 from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
@@ -56,7 +56,7 @@ class DesiredNodes:
     """
 
     nodes: Sequence[Node]
-    stateful_sets: Mapping[int, Body]
+    stateful_sets: Mapping[int, MutableBody]
     addresses: Addresses
     leaving: frozenset[int] = frozenset()
     leftover: Sequence[LeftoverNode] = ()
@@ -110,7 +110,7 @@ class NodesView:
         stopped: ids of the leftover nodes that were stopped for their removal.
     """
 
-    bodies: Mapping[int, Body]
+    bodies: Mapping[int, MutableBody]
     members: Sequence[UpgradeNode]
     upgrade: UpgradeStatus | None = None
     target: str = ""

@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kube.errors import ForbiddenError
 from sluice.manifests import labels
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.tls_routes import GATEWAY_GROUP, KIND, tls_routes
 from sluice.plan.cluster.tls_route_status import (
@@ -52,7 +52,7 @@ class GatewayRoutes:
         if self._version is not None:
             await self._objects.load_kind(self._version, KIND)
 
-    async def delete_unused(self, services: Iterable[Body], spared: Collection[str]) -> None:
+    async def delete_unused(self, services: Iterable[MutableBody], spared: Collection[str]) -> None:
         """Delete TLSRoutes that belong neither to one of ``services`` nor to a broker whose id is in ``spared``.
 
         Call this before Services are changed: only their annotations show that routes exist.
@@ -106,5 +106,5 @@ class GatewayRoutes:
         return body is None
 
 
-def _is_routed(service: Body) -> bool:
+def _is_routed(service: MutableBody) -> bool:
     return labels.ROUTED_ANNOTATION in (service["metadata"].get("annotations") or {})

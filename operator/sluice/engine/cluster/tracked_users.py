@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 from typing import Final, NamedTuple
 
-from sluice.api.objects import Body, Cluster, Key
+from sluice.api.body import Body
+from sluice.api.objects import Cluster, Key
 from sluice.engine.runtime.bulk import cluster_key_of
 from sluice.engine.runtime.finalizers import add_finalizer, keeps_cluster_for_users
 from sluice.engine.runtime.index import IndexChange

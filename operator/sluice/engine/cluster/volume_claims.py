@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.encryption import PoolEncryption
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube.errors import ForbiddenError, InvalidError
 from sluice.manifests import labels
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import volume_claim
 from sluice.plan.cluster import claim_settings, volumes
@@ -80,7 +80,7 @@ async def _ensure_claim(
     return True
 
 
-def _build_claim(objects: ClusterObjects, node: Node, identity: ClusterIdentity) -> Body:
+def _build_claim(objects: ClusterObjects, node: Node, identity: ClusterIdentity) -> MutableBody:
     storage = node.pool.storage
     claim = volume_claim(node, cluster_id=identity.cluster_id, format_version=identity.format_version)
     peers = [body for body in objects.all(_CLAIM) if body["metadata"]["labels"].get(labels.POOL) == node.pool.name]
@@ -105,12 +105,12 @@ async def _record_growth(objects: ClusterObjects, node: Node) -> None:
         await _annotate(objects, stateful_set, labels.GROWN_TO_ANNOTATION, size)
 
 
-async def _annotate(objects: ClusterObjects, body: Body, key: str, value: str | None) -> None:
+async def _annotate(objects: ClusterObjects, body: MutableBody, key: str, value: str | None) -> None:
     if (body["metadata"].get("annotations") or {}).get(key) != value:
         await objects.patch(body, {"metadata": {"annotations": {key: value}}})
 
 
-def _get_claim(objects: ClusterObjects, node: Node) -> Body:
+def _get_claim(objects: ClusterObjects, node: Node) -> MutableBody:
     """A node's existing claim, as the latest write has left it."""
     claim = objects.get(_CLAIM, node.volume_claim)
     assert claim is not None  # noqa: S101 - `ensure_claims` has just seen it

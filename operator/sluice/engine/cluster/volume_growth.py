@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from sluice.api.base import Condition, ConditionType
+from sluice.api.body import MutableBody
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.objects import ClusterObjects, stopped_node_ids
@@ -14,7 +15,6 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.observability.metrics import Labels
 from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
@@ -99,7 +99,7 @@ def _list_limits(objects: ClusterObjects, desired: DesiredNodes) -> list[tuple[N
     return [(node, limit) for node, limit in limits if limit is not None]
 
 
-async def _list_classes(context: Context) -> list[Body] | None:
+async def _list_classes(context: Context) -> list[MutableBody] | None:
     try:
         return await context.kube.list("storage.k8s.io/v1", "StorageClass")
     except ForbiddenError:

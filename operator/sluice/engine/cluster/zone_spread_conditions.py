@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.base import Condition, ConditionType
+from sluice.api.body import spec_of
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
@@ -136,7 +137,7 @@ class SpreadMonitor:
 
 def _locate_nodes(objects: ClusterObjects, desired: DesiredNodes) -> dict[int, NodePlace]:
     def find_machine(node: str) -> str | None:
-        return ((objects.get("Pod", names.pod(node)) or {}).get("spec") or {}).get("nodeName") or None
+        return spec_of(objects.get("Pod", names.pod(node)) or {}).get("nodeName") or None
 
     places = {node.id: NodePlace(node.id, node.name, find_machine(node.name)) for node in desired.leftover}
     return places | {

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
+from sluice.api.body import MutableBody, annotations_of, spec_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.api.reading import read
 from sluice.engine.cluster.objects import KINDS, ClusterObjects
@@ -22,7 +23,6 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.cluster import zones
 from sluice.plan.cluster.desired_kafka_nodes import NodesToRun
@@ -34,7 +34,7 @@ from sluice.plan.problem import Problem
 _CLAIM: Final = "PersistentVolumeClaim"
 _ADMISSION_SECONDS: Final = 3.0
 
-GetObject = Callable[[str, str], Body | None]
+GetObject = Callable[[str, str], MutableBody | None]
 """Returns an object of the cluster by its kind and name."""
 
 
@@ -61,21 +61,21 @@ async def place_nodes(
 def _is_spread(objects: ClusterObjects, node: Node) -> bool:
     """Whether a node has the default spread, or is new. Adding it later would restart a node that can't move anyway."""
     pod = _get_template(objects.get, node)
-    return pod is None or labels.SPREAD_ANNOTATION in ((pod.get("metadata") or {}).get("annotations") or {})
+    return pod is None or labels.SPREAD_ANNOTATION in annotations_of(pod)
 
 
-def _get_template(get: GetObject, node: Node) -> Body | None:
+def _get_template(get: GetObject, node: Node) -> MutableBody | None:
     """A node's pod template, or its pod if somebody has deleted only the StatefulSet."""
     stateful_set = get("StatefulSet", node.name)
     return get("Pod", node.pod) if stateful_set is None else stateful_set["spec"]["template"]
 
 
-def _get_claim(get: GetObject, node: Node) -> Body | None:
+def _get_claim(get: GetObject, node: Node) -> MutableBody | None:
     claim = get(_CLAIM, node.volume_claim)
     return None if claim is None or "deletionTimestamp" in claim["metadata"] else claim
 
 
-def _read_record(claim: Body) -> str | None:
+def _read_record(claim: MutableBody) -> str | None:
     return (claim["metadata"].get("annotations") or {}).get(labels.ZONE_ANNOTATION) or None
 
 
@@ -147,7 +147,7 @@ async def _list_refusals(kube: Kube, namespace: str, cluster: str, pools: list[N
     machines = MachineCache(kube)
     refusals = []
 
-    def get(kind: str, name: str) -> Body | None:
+    def get(kind: str, name: str) -> MutableBody | None:
         return by_kind_and_name.get((kind, name))
 
     for pool in pools:
@@ -162,7 +162,7 @@ async def _list_refusals(kube: Kube, namespace: str, cluster: str, pools: list[N
 
 def _read_pools(body: Mapping[str, Any]) -> dict[str, NodePool]:
     try:
-        return {pool.name: pool for pool in read(MessagingClusterSpec, body.get("spec") or {})[0].node_pools or ()}
+        return {pool.name: pool for pool in read(MessagingClusterSpec, spec_of(body))[0].node_pools or ()}
     except ValidationError:  # other checks report it
         return {}
 

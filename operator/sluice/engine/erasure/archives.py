@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final, cast
 
+from sluice.api.body import status_of
 from sluice.api.erasure import Copy, CopyPlace, ErasureDelay, ErasureInArchive, ErasurePlan
 from sluice.api.objects import Archive, Cluster, Erasure, key_of, ready_condition
 from sluice.api.reasons import Reason
@@ -378,7 +379,7 @@ class ErasureArchives:
             entry.archive_id: format_time(entry.hidden_at) for entry in self.erasure.status.archives if entry.hidden_at
         }
         for body in sorted(self.context.index.list("MessagingCluster"), key=key_of):
-            restore = (body.get("status") or {}).get("restore") or {}
+            restore = status_of(body).get("restore") or {}
             start = restore.get("startTime")
             source = found.get(restore.get("archiveId", ""))
             if reports_standby(body):

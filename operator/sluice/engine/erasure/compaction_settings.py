@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from sluice.api.body import status_of
 from sluice.api.erasure import ErasureStatus
 from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Erasure, cluster_key, key_of
@@ -118,7 +119,7 @@ def _erasures_of_topic(context: Context, erasure: Erasure) -> list[ErasureStatus
     erasures = (
         get_readable(context, key_of(body))
         for body in context.index.list(erasure.key.kind)
-        if (body.get("status") or {}).get("formerSettings")
+        if status_of(body).get("formerSettings")
     )
     mine = erasure.status.plan
     return [other.status for other in erasures if other and mine and other.status.plan.topic_id == mine.topic_id]

@@ -9,6 +9,7 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.body import status_of
 from sluice.api.erasure import Copy, CopyPlace
 from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of, with_source_topic
 from sluice.engine.erasure.stray_folders import find_stray_copies
@@ -129,7 +130,7 @@ def _find_known_archives(context: Context, erasure: Erasure) -> set[str | None]:
     """The ids of the archives that `ErasureArchives` reaches, or reports by itself."""
     own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
     siblings = _same_kafka(context, erasure)
-    restore = ((context.index.get(own) or {}).get("status") or {}).get("restore") or {}
+    restore = status_of(context.index.get(own) or {}).get("restore") or {}
     return {
         *(archive.status.archive_id for cluster in siblings for archive in context.archives.of_cluster(cluster)),
         *(entry.archive_id for entry in erasure.status.archives),
@@ -139,7 +140,7 @@ def _find_known_archives(context: Context, erasure: Erasure) -> set[str | None]:
 
 def _canonical_clusters(context: Context, own: Key) -> dict[Key, Key]:
     """Map all MessagingClusters that point to the same Kafka to one of them, preferring ``own``."""
-    ids = {key_of(body): (body.get("status") or {}).get("clusterId") for body in context.index.list(own.kind)}
+    ids = {key_of(body): status_of(body).get("clusterId") for body in context.index.list(own.kind)}
     first: dict[object, Key] = {}
     return {key: first.setdefault(ids.get(key) or key, key) for key in (own, *sorted(ids))}
 
@@ -152,7 +153,7 @@ def _parse_replay(body: Mapping[str, Any], names: Mapping[str, str]) -> Iterator
     """Yield a ReplayJob with its source and target cluster, which ``names`` maps to their canonical names."""
     clusters = [names.get(_name(key), _name(key)) for key in clusters_of(body)]
     spec = with_source_topic(body)
-    status = body.get("status") or {}
+    status = status_of(body)
     begun = "startTime" in status and not spec.get("dryRun")
     copying = begun or not (spec.get("dryRun") or "completionTime" in status)
     if clusters:

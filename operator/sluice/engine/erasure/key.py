@@ -5,6 +5,7 @@ from __future__ import annotations
 import hmac
 from dataclasses import dataclass, field
 
+from sluice.api.body import status_of
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
 from sluice.api.objects import Erasure
 from sluice.api.reasons import Reason
@@ -54,7 +55,7 @@ async def delete_key(context: Context, erasure: Erasure) -> None:
         if (
             (meta["namespace"], other["spec"].get("secretName")) == (erasure.namespace, name)
             and meta["uid"] != erasure.uid
-            and "result" not in (other.get("status") or {})
+            and "result" not in status_of(other)
         ):
             return
     body = await context.kube.get("v1", "Secret", erasure.namespace, name)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.choices import Framing
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Erasure, Key, key_of
@@ -54,7 +55,7 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
 
     clusters = _list_clusters_of_same_kafka(context, cluster)
     topic_objects = [_topic(context, each, name) or {} for each in clusters]
-    own_status = topic_objects[0].get("status") or {}
+    own_status = status_of(topic_objects[0])
     # If an erasure has lowered the topic's compaction settings, its status has their previous values.
     lowered = lowered_topics(context.index.list(erasure.key.kind)).get(topic.id)
     ids = {topic.id, *restored.previous_ids(topic.id)}
@@ -106,7 +107,7 @@ def _list_minimums_in_force(
 
 
 def _has_framed_keys(topic: Mapping[str, Any]) -> bool:
-    return bool(((topic.get("spec") or {}).get("schema") or {}).get("keyFraming") == Framing.CONFLUENT)
+    return bool((spec_of(topic).get("schema") or {}).get("keyFraming") == Framing.CONFLUENT)
 
 
 def _is_trimmed(topic: Mapping[str, Any]) -> bool:
@@ -121,7 +122,7 @@ def _topic(context: Context, cluster: Cluster, name: str) -> Mapping[str, Any] |
 def _owner(context: Context, cluster: Cluster, name: str, ids: Container[str] | None) -> Key | None:
     """The Topic object that manages the topic with one of these ids. Claiming the topic's name isn't enough."""
     body = _topic(context, cluster, name)
-    applied = ((body or {}).get("status") or {}).get("topicId")
+    applied = status_of(body or {}).get("topicId")
     return key_of(body) if body is not None and applied and (ids is None or applied in ids) else None
 
 
@@ -144,7 +145,7 @@ def _windows(context: Context, cluster: Cluster, topic_id: str, ids: Container[s
     """
     for body in context.index.list("DeletedTopic"):
         key = key_of(body)
-        restored = (body.get("status") or {}).get("restored") or {}
+        restored = status_of(body).get("restored") or {}
         is_original = cluster_key_of(body).namespace == key.namespace
         is_open = "window" in body["spec"] and not restored.get("complete")
         # Only a DeletedTopic of this cluster goes on after a restore.

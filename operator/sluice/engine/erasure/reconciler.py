@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Final
 
+from sluice.api.body import MutableBody, status_of
 from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult
 from sluice.api.objects import Cluster, Erasure, Key, cluster_key, clusters_of, key_of, ready_condition
 from sluice.engine.erasure import compaction_settings
@@ -30,7 +31,7 @@ from sluice.engine.runtime.bulk import call_each, cluster_key_of, get_readable
 from sluice.engine.runtime.deletion import Errors, finalize_resources
 from sluice.engine.runtime.errors import ClusterNotFoundError
 from sluice.engine.runtime.finalizers import add_finalizer, finalizer_of, read_fresh, remove_finalizer
-from sluice.engine.runtime.index import Body, IndexChange
+from sluice.engine.runtime.index import IndexChange
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
@@ -74,7 +75,7 @@ class ErasureReconciler:
         if body is None:
             return str(key)
         cluster = cluster_key_of(body)
-        kafka = ((self._context.index.get(cluster) or {}).get("status") or {}).get("clusterId")
+        kafka = status_of(self._context.index.get(cluster) or {}).get("clusterId")
         return f"{kafka or cluster} {body['spec'].get('topic')}"
 
     async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
@@ -100,7 +101,7 @@ class ErasureReconciler:
             await ErasureLifecycle(self._context, erasure, self._progress, self._certificates, seconds).finalize()
         return Outcome()
 
-    def _on_index_change(self, key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
+    def _on_index_change(self, key: Key, _: IndexChange, before: MutableBody | None, after: MutableBody | None) -> None:
         """Wake expiring Erasures when another object's change may affect their date or their list of copies."""
         body = after or before
         if body is None or key.kind not in _RELATED_KINDS or _applied_state(before) == _applied_state(after):
@@ -110,7 +111,7 @@ class ErasureReconciler:
         clusters = [key] if key.kind == "MessagingCluster" else clusters_of(body)
         for cluster in clusters:
             for erasure in self._context.index.of_cluster(cluster, self.kind):
-                result = (erasure.get("status") or {}).get("result") or {}
+                result = status_of(erasure).get("result") or {}
                 is_expiring = result.get("phase") == ErasurePhase.EXPIRING
                 if is_expiring and topic in (None, erasure["spec"].get("topic")):
                     self._context.enqueue(key_of(erasure))
@@ -369,7 +370,7 @@ class ErasureLifecycle:
         others = [
             key_of(body)
             for body in bodies
-            if body["spec"].get("topic") == erasure.spec.topic and "result" not in (body.get("status") or {})
+            if body["spec"].get("topic") == erasure.spec.topic and "result" not in status_of(body)
             if key_of(body) != erasure.key
         ]
         for key in others:
@@ -404,8 +405,8 @@ def _choose_follow_interval(result: ErasureResult, now: datetime) -> float:
     return min(seconds, (result.gone_by - now).total_seconds() + 1)
 
 
-def _applied_state(body: Body | None) -> object:
+def _applied_state(body: MutableBody | None) -> object:
     """The parts of a status that change when Sluice has applied something."""
-    status = (body or {}).get("status") or {}
+    status = status_of(body or {})
     ready = ready_condition(body or {}).get("reason")
     return body is None, status.get("observedGeneration"), status.get("retention"), status.get("topics"), ready

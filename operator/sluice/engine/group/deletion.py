@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from sluice.api.base import ConditionType
+from sluice.api.body import Body
 from sluice.api.group import GroupOrigin
-from sluice.api.objects import Body, Cluster, ConsumerGroup, Key, Topic, cluster_key, key_of
+from sluice.api.objects import Cluster, ConsumerGroup, Key, Topic, cluster_key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.concurrent_tasks import iterate_cooperatively

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from datetime import date, datetime, timedelta
 from typing import Final
 
+from sluice.api.body import Body
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
-from sluice.api.objects import Body, ConsumerGroup, Key, key_of
+from sluice.api.objects import ConsumerGroup, Key, key_of
 from sluice.engine.runtime.bulk import cluster_key_of, get_readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.group_snapshots import SnapshotListing, SnapshotTopic

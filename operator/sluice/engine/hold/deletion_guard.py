@@ -8,9 +8,9 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.api.objects import key_of
 from sluice.engine.runtime.bulk import cluster_key_of, get_readable
-from sluice.engine.runtime.index import Body
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import KubeError
 from sluice.manifests.hold_policy import API_VERSION, KIND, hold_policy
@@ -50,7 +50,7 @@ class DeletionPolicyGuard:
             elif await kube.get(API_VERSION, KIND, None, name) is not None:
                 await kube.delete(API_VERSION, KIND, None, name)
 
-    def _is_stuck(self, body: Body) -> bool:
+    def _is_stuck(self, body: MutableBody) -> bool:
         """Whether a hold is over, and still has its topics only because its cluster is read-only or gone."""
         cluster = self._context.index.get(cluster_key_of(body))
         if cluster is not None and not says_read_only(cluster):

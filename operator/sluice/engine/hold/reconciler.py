@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.api.objects import Cluster, Key, RetentionHold, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY
@@ -26,7 +27,7 @@ from sluice.engine.runtime.deletion import Errors, finalize_resources
 from sluice.engine.runtime.errors import ChangedError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.holds import hold_acls_in
-from sluice.engine.runtime.index import Body, IndexChange
+from sluice.engine.runtime.index import IndexChange
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
@@ -65,7 +66,9 @@ class RetentionHoldReconciler:
         """Clusters in which Deny ACLs for ``User:*`` would apply to Sluice, too, with the reason."""
         context.index.subscribe(self._on_index_change)
 
-    def _on_index_change(self, key: Key, change: IndexChange, old: Body | None, body: Body | None) -> None:
+    def _on_index_change(
+        self, key: Key, change: IndexChange, old: MutableBody | None, body: MutableBody | None
+    ) -> None:
         """Wake a topic's holds when its Topic or DeletedTopic changes: their status depends on that object."""
         if key.kind == "MessagingCluster" and protection_of(old) != protection_of(body):
             self._context.enqueue(POLICY)
@@ -431,7 +434,7 @@ class HoldSync:
                 )
                 self.context.events.publish(hold, "Warning", Reason.HOLD_BROKEN, message)
 
-    def _bodies(self) -> Sequence[Body]:
+    def _bodies(self) -> Sequence[MutableBody]:
         return self.context.index.of_cluster(self.cluster.key, "RetentionHold")
 
     def _list_holds(self) -> list[RetentionHold]:

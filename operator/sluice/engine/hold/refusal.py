@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
+from sluice.api.body import metadata_of, status_of
 from sluice.api.capabilities import Capability
 from sluice.api.objects import Cluster, Key, RetentionHold, cluster_key, key_of
 from sluice.api.reasons import Reason
@@ -174,7 +175,7 @@ async def _find_preferred_cluster(index: Index, hold: RetentionHold, cluster: Cl
     own_rank = _rank(index.get(hold.key) or {})
     for body in index.list("MessagingCluster"):
         other = key_of(body)
-        if other == cluster.key or (body.get("status") or {}).get("clusterId") != kafka_id:
+        if other == cluster.key or status_of(body).get("clusterId") != kafka_id:
             continue
         holds = index.of_cluster(other, hold.key.kind)
         has_older_hold = any(pending_hold_topics(rival) and _rank(rival) < own_rank for rival in holds)
@@ -186,5 +187,5 @@ async def _find_preferred_cluster(index: Index, hold: RetentionHold, cluster: Cl
 
 def _rank(body: Mapping[str, Any]) -> tuple[str, ...]:
     """Older holds first."""
-    metadata = body.get("metadata") or {}
+    metadata = metadata_of(body)
     return tuple(metadata.get(field, "") for field in ("creationTimestamp", "namespace", "name"))

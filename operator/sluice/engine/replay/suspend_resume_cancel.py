@@ -13,6 +13,7 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import Any, Final
 
+from sluice.api.body import spec_of
 from sluice.api.objects import Key, ReplayJob
 from sluice.api.replay import Wanted
 from sluice.api.replay_plan import PartitionRange, Place, ReplayPlan
@@ -112,7 +113,7 @@ async def describe_workers_without_spec(context: Context, job: ReplayJob) -> str
     """A sentence on the workers of a replay whose spec can't be read."""
     wanted = suspend_resume_cancel.wanted_state(job.status.control, paused=job.paused)
     workers = await find_worker_job(context.kube, objects_of(job))
-    if wanted is Wanted.RUN and workers is not None and (workers.get("spec") or {}).get("suspend"):
+    if wanted is Wanted.RUN and workers is not None and spec_of(workers).get("suspend"):
         return "Its workers stay suspended until the spec can be read"
     return _WITHOUT_SPEC[wanted]
 

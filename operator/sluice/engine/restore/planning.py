@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sluice.api.base import REQUESTED_BY
+from sluice.api.body import status_of
 from sluice.api.objects import Archive, Cluster, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
@@ -100,7 +101,7 @@ async def explain_use(current: RestorePass) -> str | None:
             f" {name_items('topic', sorted(written))}"
         )
     users = current.context.index.of_cluster(current.cluster.key, "User") if current.was_open else ()
-    if any((user.get("status") or {}).get("clusterId") == current.kafka_id for user in users):
+    if any(status_of(user).get("clusterId") == current.kafka_id for user in users):
         return "this Kafka cluster is already in use, because Users have credentials for it"
     return None
 

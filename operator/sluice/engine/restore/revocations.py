@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from sluice.api.body import status_of
 from sluice.api.keys import Cause
 from sluice.api.objects import key_of
 from sluice.engine.restore.step import RestorePass
@@ -144,7 +145,7 @@ def _is_managed(current: RestorePass, user: str) -> bool:
 
 def _list_statuses(current: RestorePass, user: str) -> list[Mapping[str, Any]]:
     bodies = current.context.index.claiming(current.cluster.key, "User", [user])
-    return [body["status"] for body in bodies if (body.get("status") or {}).get("clusterId") == current.kafka_id]
+    return [body["status"] for body in bodies if status_of(body).get("clusterId") == current.kafka_id]
 
 
 async def _observe_principal(admin: KafkaAdmin, login: str, scram: Mapping[str, int]) -> ObservedUser:

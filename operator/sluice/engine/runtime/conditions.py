@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, Condition, ConditionType, Status
+from sluice.api.body import status_of
 from sluice.api.objects import KINDS, AnyResource, Resource, has_true_condition, key_of, known_status
 from sluice.api.reading import keep_unknown
 from sluice.api.reasons import Reason
@@ -179,7 +180,7 @@ def _build_patch(
     if body["metadata"]["uid"] != resource.uid:
         why = f"{resource.key} was deleted, and a new object with the same name was created"
         raise ConflictError(409, "Conflict", why)
-    status_patch = change(body.get("status") or {})
+    status_patch = change(status_of(body))
     if not status_patch:
         return None
     return {"metadata": {"resourceVersion": body["metadata"]["resourceVersion"]}, "status": status_patch}

@@ -8,6 +8,7 @@ from contextlib import aclosing
 from dataclasses import dataclass, replace
 from typing import Final
 
+from sluice.api.body import status_of
 from sluice.api.objects import Key, ReplayJob, parse, with_source_topic
 from sluice.api.replay import ENDED, ReplayJobSpec
 from sluice.api.replay_plan import Place, ReplayPlan
@@ -157,7 +158,7 @@ def find_open_spec(context: Context, entry: LedgerEntry) -> ReplayJobSpec | None
     """The spec of a ledger entry's ReplayJob, if that exists and hasn't ended."""
     namespace, name, *_ = entry.key.split("/")
     body = context.index.get(Key("ReplayJob", namespace, name))
-    if body is None or (body.get("status") or {}).get("phase") in ENDED:
+    if body is None or status_of(body).get("phase") in ENDED:
         return None
     job: ReplayJob = parse({**body, "spec": with_source_topic(body), "status": {}})  # a plan may be large
     return job.spec if ledger_key(namespace, name, job.spec) == entry.key else None

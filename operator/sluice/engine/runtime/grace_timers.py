@@ -6,7 +6,8 @@ import asyncio
 from collections.abc import Callable
 from datetime import datetime
 
-from sluice.api.objects import Body, Key
+from sluice.api.body import Body
+from sluice.api.objects import Key
 from sluice.engine.runtime.index import Index, IndexChange
 from sluice.plan.renames import count_grace_left, is_tracked_by_argo_cd
 

@@ -9,12 +9,12 @@ from enum import Enum
 from typing import Any, Final
 
 from sluice.api.base import share_field_sets
+from sluice.api.body import MutableBody
 from sluice.api.objects import KINDS, Key, Resource, clusters_of, key_of, parse
 from sluice.kube.client import version_of
 from sluice.plan.ownership import name_in_kafka
 
-Body = dict[str, Any]
-Bodies = list[Body]
+Bodies = list[MutableBody]
 Keys = list[Key]
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -35,7 +35,7 @@ class IndexChange(Enum):
     """New, another object of the same name, or spec, labels, annotations, finalizers or deletion have changed."""
 
 
-Listener = Callable[[Key, IndexChange, Body | None, Body | None], None]
+Listener = Callable[[Key, IndexChange, MutableBody | None, MutableBody | None], None]
 """Called with an object's key, the kind of change, and its body before and after; None if it doesn't exist."""
 
 
@@ -48,9 +48,9 @@ class Index:
     """
 
     def __init__(self, *, monotonic: Callable[[], float] = time.monotonic) -> None:
-        self._bodies: dict[str, dict[Key, Body]] = {kind: {} for kind in KINDS}
+        self._bodies: dict[str, dict[Key, MutableBody]] = {kind: {} for kind in KINDS}
         self._references = ReferenceIndex()
-        self._parsed: dict[Key, tuple[Body, Resource[Any, Any]]] = {}
+        self._parsed: dict[Key, tuple[MutableBody, Resource[Any, Any]]] = {}
         """Objects of `_KEPT_PARSED` as they were read last."""
         self._gone: dict[str, float] = {}  # UIDs, and since when; oldest first
         self._listeners: list[Listener] = []
@@ -68,7 +68,7 @@ class Index:
         """
         cache: dict[Key, Any] = {}
 
-        def drop_deleted(key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
+        def drop_deleted(key: Key, _: IndexChange, before: MutableBody | None, after: MutableBody | None) -> None:
             if key.kind != kind:
                 return
             # The object is new, so an entry under its name is left over from a predecessor.
@@ -85,7 +85,7 @@ class Index:
         """The result of `make_cache` for MessagingClusters."""
         return self.make_cache("MessagingCluster")
 
-    def get(self, key: Key) -> Body | None:
+    def get(self, key: Key) -> MutableBody | None:
         """Body of the object, or None."""
         return self._bodies[key.kind].get(key)
 
@@ -158,7 +158,7 @@ class Index:
         self._notify_subscribers(key, IndexChange.OBJECT, old, None)
         return True
 
-    def deduplicate(self, body: Mapping[str, Any]) -> Body:
+    def deduplicate(self, body: Mapping[str, Any]) -> MutableBody:
         """The cached body if it has the same version, else a stripped copy. So a long LIST needs little memory."""
         known = self.get(key_of(body))
         metadata = body["metadata"]
@@ -199,7 +199,7 @@ class Index:
             self.remove(key, uid)
         return set(gone)
 
-    def _compare(self, old: Body | None, new: Body) -> IndexChange:
+    def _compare(self, old: MutableBody | None, new: MutableBody) -> IndexChange:
         if self._is_gone(_uid(new)):
             return IndexChange.NONE
         if old is None:
@@ -212,7 +212,9 @@ class Index:
             return IndexChange.NONE
         return IndexChange.STATUS if _relevant_parts(old) == _relevant_parts(new) else IndexChange.OBJECT
 
-    def _notify_subscribers(self, key: Key, change: IndexChange, before: Body | None, after: Body | None) -> None:
+    def _notify_subscribers(
+        self, key: Key, change: IndexChange, before: MutableBody | None, after: MutableBody | None
+    ) -> None:
         for listener in self._listeners:
             listener(key, change, before, after)
 
@@ -227,7 +229,7 @@ class Index:
         return uid in self._gone
 
 
-def strip_body(body: Mapping[str, Any]) -> Body:
+def strip_body(body: Mapping[str, Any]) -> MutableBody:
     """A copy of an object without ``managedFields`` and kubectl's last-applied annotation, to save memory."""
     metadata = {k: v for k, v in body["metadata"].items() if k != "managedFields"}
     annotations = metadata.get("annotations")
@@ -245,7 +247,7 @@ def _intern_strings(part: Any) -> Any:
     return sys.intern(part) if type(part) is str else part
 
 
-def _relevant_parts(body: Body) -> tuple[Any, ...]:
+def _relevant_parts(body: MutableBody) -> tuple[Any, ...]:
     metadata = body["metadata"]
     return body.get("spec"), *map(metadata.get, ("labels", "annotations", "finalizers", "deletionTimestamp"))
 

@@ -12,6 +12,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
+from sluice.api.body import spec_of, status_of
 from sluice.api.objects import InvalidSpecError, Key, Resource, clusters_of, find_condition, parse
 from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError
@@ -329,7 +330,7 @@ class ReconcileLoop:
     def _measure_conditions(self, key: Key) -> None:
         """Set the metrics of the object's ``Ready`` condition and of its failing conditions."""
         body = self.context.index.get(key) or {}
-        conditions = (body.get("status") or {}).get("conditions") or ()
+        conditions = status_of(body).get("conditions") or ()
         metrics = self.context.metrics
         # This comes first, so that no scrape sees a refused dry run without the label that keeps its alert silent.
         metrics.replace(key, metrics.object_info, {list_info_labels(key, body): 1} if body else {})
@@ -420,8 +421,8 @@ def list_info_labels(key: Key, body: Mapping[str, Any]) -> tuple[str, ...]:
     """The label values of an object's series of ``sluice_object_info``."""
     cluster = next(clusters_of(body), key)  # a MessagingCluster refers to none, and belongs to itself
     cluster_namespace = "" if cluster.namespace == key.namespace else cluster.namespace
-    group = (body.get("status") or {}).get("groupId", "") if key.kind == "ConsumerGroup" else ""
-    dry_run = "true" if (body.get("spec") or {}).get("dryRun") else ""
+    group = status_of(body).get("groupId", "") if key.kind == "ConsumerGroup" else ""
+    dry_run = "true" if spec_of(body).get("dryRun") else ""
     return key.kind, key.namespace, key.name, cluster.name, cluster_namespace, group, dry_run
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from dataclasses import replace
 
+from sluice.api.body import status_of
 from sluice.api.objects import Cluster, Key
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import KubeError
@@ -42,7 +43,7 @@ def export_measured_disks(context: Context, key: Key) -> None:
     body = context.index.get(key)
     if body is None:
         return
-    status = body.get("status") or {}
+    status = status_of(body)
     pools = {pool["name"] for pool in body.get("spec", {}).get("nodePools") or () if "broker" in pool.get("roles", ())}
     measured = {disk["broker"] for disk in status.get("storage") or ()}
     series: dict[Labels, float] = {}

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Any
 
+from sluice.api.body import status_of
 from sluice.api.objects import Cluster, ConsumerGroup, Key, ReplayJob, cluster_key, key_of
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.reconciler import Context
@@ -21,7 +22,7 @@ def count_replay_writes(context: Context, cluster: Cluster, writes: ReplayWrites
     counts = {}
     for cluster_of_job in clusters:
         for body in context.index.of_cluster(cluster_of_job, "ReplayJob"):
-            if progress := (body.get("status") or {}).get("progress"):
+            if progress := status_of(body).get("progress"):
                 counts[key_of(body)] = _count_written(body["spec"], progress)
 
     def describe(key: Key) -> WritingReplay | None:

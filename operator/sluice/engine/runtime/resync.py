@@ -10,12 +10,13 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import MutableBody
 from sluice.api.objects import KINDS, Key, key_of
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.queue import backoff
-from sluice.kube.client import Body, Kube, ObjectListing, version_of
+from sluice.kube.client import Kube, ObjectListing, version_of
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.kube.namespaces import NamespaceProblem, find_namespace_problem
 
@@ -163,7 +164,7 @@ class Resync:
         within = None if namespace is None else [namespace]
         return len(self._index.replace(kind, bodies, within, listing.version))
 
-    def _put_listed(self, body: Body) -> Body:
+    def _put_listed(self, body: MutableBody) -> MutableBody:
         """Cache a listed object; returns the index's own copy of it, which `Index.replace` skips."""
         if self._index.get(key_of(body)) is not body:
             self._index.put(body)

@@ -14,8 +14,9 @@ from weakref import WeakValueDictionary
 from pydantic import ValidationError
 
 from sluice.api.base import problems
+from sluice.api.body import Body, status_of
 from sluice.api.choices import Framing
-from sluice.api.objects import Body, Cluster, Key, key_of
+from sluice.api.objects import Cluster, Key, key_of
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.api.schema import MAX_SCHEMA, SchemaStatus, TopicSchema
@@ -188,7 +189,7 @@ class TopicSchemas:
         if spec.registry is not None:
             schema = await self._add_registered_versions(schema, topic, spec, cluster)
 
-        stored = read_what_is_known(SchemaStatus, (topic.get("status") or {}).get("schema") or {})
+        stored = read_what_is_known(SchemaStatus, status_of(topic).get("schema") or {})
         loss = find_lost_versions(spec, stored) if stored and is_enforced(spec) else None
         if loss is not None:
             raise UserError(loss.reason, f"the schema of {key_of(topic)} is refused: {loss.message}")

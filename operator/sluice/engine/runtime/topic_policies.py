@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.objects import Cluster, InvalidSpecError, Key, key_of, parse
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
@@ -139,14 +140,14 @@ def find_topics_with_field(
 
 
 def _has(body: Mapping[str, Any], field: str) -> bool:
-    return (body.get("spec") or {}).get(field) is not None
+    return spec_of(body).get(field) is not None
 
 
 def find_sibling_clusters(context: Context, cluster: Cluster) -> Iterator[Mapping[str, Any]]:
     """Bodies of other MessagingClusters for the same Kafka; of all others while the cluster's own id isn't known."""
     own = cluster.status.cluster_id
     for body in context.index.list(cluster.key.kind):
-        kafka = (body.get("status") or {}).get("clusterId")
+        kafka = status_of(body).get("clusterId")
         if key_of(body) != cluster.key and kafka is not None and own in (None, kafka):
             yield body
 

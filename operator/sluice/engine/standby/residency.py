@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import timedelta
 from typing import Final
 
+from sluice.api.body import status_of
 from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.standby.step import StandbyPass
@@ -60,7 +61,7 @@ def _list_versions(step: StandbyPass) -> list[object]:
     index = step.current.context.index
     policies = [body["metadata"]["resourceVersion"] for kind in ("Topic", "DeletedTopic") for body in index.list(kind)]
     clusters = [
-        (body["metadata"]["uid"], body["metadata"].get("generation"), (body.get("status") or {}).get("clusterId"))
+        (body["metadata"]["uid"], body["metadata"].get("generation"), status_of(body).get("clusterId"))
         for body in index.list("MessagingCluster")
     ]
     return [policies, clusters]

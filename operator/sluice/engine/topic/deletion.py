@@ -12,6 +12,7 @@ import logging
 from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 
+from sluice.api.body import status_of
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Key, Topic, key_of
@@ -290,7 +291,7 @@ def _find_managed_elsewhere(context: Context, ours: Key) -> dict[str, Key]:
         if cluster == ours or context.index.get(cluster) is None:
             continue
         for body in context.index.of_cluster(cluster, "Topic"):
-            topic_id = (body.get("status") or {}).get("topicId")
+            topic_id = status_of(body).get("topicId")
             if topic_id and "deletionTimestamp" not in body["metadata"]:
                 managers[topic_id] = key_of(body)
     return managers
@@ -429,7 +430,7 @@ async def _retain(context: Context, cluster: Key, spec: MessagingClusterSpec | N
 
 def _has_other_owner(context: Context, cluster: Cluster, topic: Topic) -> bool:
     """Whether another Topic, even one that is being deleted, has the topic with a window or a minimum retention."""
-    statuses = (body.get("status") or {} for body in find_claiming_topics(context, cluster.key, [kafka_name(topic)]))
+    statuses = (status_of(body) for body in find_claiming_topics(context, cluster.key, [kafka_name(topic)]))
     return any(status.get("deletionWindow") or status.get("floors") for status in statuses)
 
 
@@ -460,7 +461,7 @@ def _find_successor(context: Context, cluster: Cluster, topic: Topic) -> Key | N
         body
         for body in find_claiming_topics(context, cluster.key, [name])
         if "deletionTimestamp" not in body["metadata"]
-        and (body["metadata"]["namespace"] == topic.namespace or (body.get("status") or {}).get("topicName") == name)
+        and (body["metadata"]["namespace"] == topic.namespace or status_of(body).get("topicName") == name)
     ]
     return find_owners(bodies, cluster).get(name)
 

@@ -7,6 +7,7 @@ import hashlib
 from collections.abc import AsyncIterator, Collection, Mapping
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.objects import Cluster, Key, Topic, is_paused, key_of
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.errors import WaitingError
@@ -55,7 +56,7 @@ class DriftScan:
 
     def note_cluster_spec(self, cluster: Mapping[str, Any] | None) -> None:
         """Forget the trusted fingerprints if the cluster's retention classes, broker config or tenants have changed."""
-        spec = (cluster or {}).get("spec") or {}
+        spec = spec_of(cluster or {})
         classes = (spec["retention"], spec.get("config")) if spec.get("retention") else None
         if (classes, spec.get("tenants")) != self._rules:
             self._rules = classes, spec.get("tenants")
@@ -142,7 +143,7 @@ class DriftScan:
 
 
 def _config_keys(body: Mapping[str, Any]) -> list[str]:
-    keys = set((body.get("status") or {}).get("configKeys") or ())
+    keys = set(status_of(body).get("configKeys") or ())
     config = body["spec"].get("config")
     if isinstance(config, Mapping):
         keys.update(config)

@@ -7,6 +7,7 @@ import logging
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from sluice.api.body import status_of
 from sluice.api.objects import Key, Topic, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_KEYS
@@ -143,7 +144,7 @@ def _build_observation(
 def _list_readers(context: Context, cluster: Key, topic: str) -> tuple[str, ...]:
     """The ConsumerGroups that list a topic, without those that Sluice has never accepted."""
     groups = context.index.of_cluster(cluster, "ConsumerGroup")
-    keys = [key_of(g) for g in groups if topic in g["spec"]["topics"] and "groupId" in (g.get("status") or {})]
+    keys = [key_of(g) for g in groups if topic in g["spec"]["topics"] and "groupId" in status_of(g)]
     return tuple(sorted(f"{key.namespace}/{key.name}" for key in keys))
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from sluice.api.objects import Body, Key, key_of
+from sluice.api.body import Body
+from sluice.api.objects import Key, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import call_each

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from sluice.api.body import metadata_of
 from sluice.api.objects import Key, Topic, cluster_key
 from sluice.engine.runtime.first_steps import DueObjects, NameClaims, connect_to_cluster, resolve_cluster
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
@@ -157,7 +158,7 @@ class TopicReconciler:
         topics = scan.resources
         results = await run_steps(self._steps, scan)
         for topic in topics:
-            metadata = (self._context.index.get(topic.key) or {}).get("metadata") or {}
+            metadata = metadata_of(self._context.index.get(topic.key) or {})
             if results.get(topic.key) == Outcome() and metadata.get("generation") == topic.generation:
                 self._matching[topic.key] = metadata["resourceVersion"]
         return results

@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Final
 
 from sluice.api.base import Condition
+from sluice.api.body import status_of
 from sluice.api.objects import Topic
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
@@ -163,7 +164,7 @@ def _collect_reported_fields(context: Context, topic: Topic, reports: Sequence[S
     for report in reports:
         fields.update(report.fields)
     # Admission may have recorded a deletion since the Topic was read.
-    newest_status = (context.index.get(topic.key) or {}).get("status") or {}
+    newest_status = status_of(context.index.get(topic.key) or {})
     deletion = newest_status.get("deletion")
     fields["deletion"] = deletion and read_what_is_known(DeletionRequest, deletion)
     return fields

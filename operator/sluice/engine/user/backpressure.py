@@ -16,7 +16,8 @@ from typing import Final
 
 from sluice.api.backpressure import Cause, Slowed
 from sluice.api.base import ConditionType
-from sluice.api.objects import Body, Cluster, Key, User, cluster_key, find_condition
+from sluice.api.body import Body, status_of
+from sluice.api.objects import Cluster, Key, User, cluster_key, find_condition
 from sluice.api.reasons import Reason
 from sluice.api.user import Quotas, UserStatus
 from sluice.engine.runtime import conditions
@@ -169,7 +170,7 @@ class UserThrottle:
             if decided is not None and isinstance(result, Outcome):
                 seconds = user_quota.next_quota_check(*decided, self._context.clock())
                 changed[key] = Outcome(min(seconds, result.requeue_after or seconds))
-            elif "slowed" in ((self._context.index.get(key) or {}).get("status") or {}):
+            elif "slowed" in status_of(self._context.index.get(key) or {}):
                 user = get_readable_parts(self._context, key)
                 if user is not None and not user.deleting:
                     to_release.append(user)
@@ -212,7 +213,7 @@ class UserThrottle:
 
 def _list_limited_users(group: Body | None) -> set[Key]:
     """The Users on which a group's status has a limit."""
-    users: Sequence[Body] = (((group or {}).get("status") or {}).get("backpressure") or {}).get("users") or ()
+    users: Sequence[Body] = (status_of(group or {}).get("backpressure") or {}).get("users") or ()
     return {Key("User", user["namespace"], user["name"]) for user in users if "bytesPerSecond" in user}
 
 

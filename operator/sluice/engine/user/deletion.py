@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from sluice.api.body import status_of
 from sluice.api.objects import Cluster, Key, User, cluster_key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType, UserOrigin
@@ -198,7 +199,7 @@ def _find_other_owner(context: Context, cluster: Key, cluster_id: str, user: Use
         if context.index.get(through) is None:
             continue
         for body in context.index.claiming(through, user.key.kind, [name]):
-            status = body.get("status") or {}
+            status = status_of(body)
             metadata = body["metadata"]
             here = through == cluster or status.get("clusterId") == cluster_id
             stays = metadata["uid"] != user.uid and "deletionTimestamp" not in metadata

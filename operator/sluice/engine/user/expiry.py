@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from datetime import datetime
 
+from sluice.api.body import status_of
 from sluice.api.keys import FormerLogin
 from sluice.api.objects import Key, User, is_paused, ready_condition
 from sluice.api.reading import read_what_is_known
@@ -21,7 +22,7 @@ def measure_expiry(context: Context, key: Key) -> None:
     if body is None:
         return
     # A renamed User may remain for long, with a status that its successor has outdated.
-    stored = {} if "deletionTimestamp" in body["metadata"] else body.get("status") or {}
+    stored = {} if "deletionTimestamp" in body["metadata"] else status_of(body)
     status = read_what_is_known(UserStatus, stored) or UserStatus()
     metrics = context.metrics
 

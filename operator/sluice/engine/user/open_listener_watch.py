@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.body import Body, spec_of
 from sluice.api.listener import Listener
-from sluice.api.objects import Body, Cluster, Key, User, ready_condition
+from sluice.api.objects import Cluster, Key, User, ready_condition
 from sluice.api.open_listeners import OpenListenerStatus
 from sluice.engine.runtime.bulk import cluster_key_of
 from sluice.engine.runtime.index import IndexChange
@@ -45,7 +46,7 @@ class OpenListenerWatch:
         if key.kind != "User" or _read_relevant_fields(before) == _read_relevant_fields(after):
             return
         for cluster in {cluster_key_of(body) for body in (before, after) if body is not None}:
-            listeners = ((self._context.index.get(cluster) or {}).get("spec") or {}).get("listeners") or ()
+            listeners = spec_of(self._context.index.get(cluster) or {}).get("listeners") or ()
             if cluster.namespace == key.namespace and any(entry.get("user") == key.name for entry in listeners):
                 self._context.enqueue(cluster)
 

@@ -14,6 +14,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from sluice.api.base import ClusterReference, ConditionType
+from sluice.api.body import status_of
 from sluice.api.objects import Cluster, Key, Resource, User, clusters_of
 from sluice.api.reasons import Reason
 from sluice.api.user import UserSpec, UserStatus
@@ -148,7 +149,7 @@ class OrphanedAccess:
 
 def _claims_principal(cluster: Cluster, user: Mapping[str, Any]) -> bool:
     """Whether a User was applied to this Kafka cluster, or refers to it and may have been applied before."""
-    applied_to = (user.get("status") or {}).get("clusterId")
+    applied_to = status_of(user).get("clusterId")
     if applied_to == cluster.status.cluster_id:
         return True
     return cluster.key in clusters_of(user) and bool(applied_to or _may_be_restored(cluster, user))
@@ -156,7 +157,7 @@ def _claims_principal(cluster: Cluster, user: Mapping[str, Any]) -> bool:
 
 def _may_be_restored(cluster: Cluster, user: Mapping[str, Any]) -> bool:
     """Whether a User that was never applied may still turn out to own its principal; not if it reports Conflict."""
-    refused = any(entry.get("reason") == "Conflict" for entry in (user.get("status") or {}).get("conditions") or ())
+    refused = any(entry.get("reason") == "Conflict" for entry in status_of(user).get("conditions") or ())
     return not refused and allows_namespace(cluster, user["metadata"]["namespace"])
 
 

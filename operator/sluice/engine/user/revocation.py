@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from sluice.api.body import status_of
 from sluice.api.keys import Cause, NextLogin
 from sluice.api.objects import Cluster, User
 from sluice.api.reasons import Reason
@@ -97,7 +98,7 @@ class UserRevocation:
         is_progressing = isinstance(result, WaitingError) and result.reason is Reason.PROGRESSING
         if is_progressing or isinstance(result, ChangedError):
             return result  # its new login is on the way
-        status = (context.index.get(user.key) or {}).get("status") or {}
+        status = status_of(context.index.get(user.key) or {})
         if (status.get("nextLogin") or {}).get("name") != self.successor.name:
             return result  # the next reconciliation uses the newer status
 

@@ -14,10 +14,11 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property, lru_cache
-from typing import Any, Final
+from typing import Final
 
 from sluice.api.base import FIELD_MANAGER, GROUP
-from sluice.api.objects import Body, Cluster, User
+from sluice.api.body import Body, annotations_of, metadata_of
+from sluice.api.objects import Cluster, User
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType
 from sluice.engine.runtime.errors import ClusterNotReadyError, UserError, WaitingError
@@ -116,8 +117,8 @@ class UserSecret:
     @property
     def origin(self) -> SecretOrigin:
         """The principal that the credentials are for."""
-        marks = ((self.body or {}).get("metadata") or {}).get("labels") or {}
-        cluster_id = _annotations(self.body).get(labels.CLUSTER_ID_ANNOTATION)
+        marks = metadata_of(self.body or {}).get("labels") or {}
+        cluster_id = annotations_of(self.body).get(labels.CLUSTER_ID_ANNOTATION)
         return SecretOrigin(self.data.get("username"), marks.get(labels.CLUSTER), cluster_id)
 
     @property
@@ -134,19 +135,19 @@ class UserSecret:
     @property
     def since(self) -> datetime | None:
         """Creation time of the certificate, or else of the Secret."""
-        created = ((self.body or {}).get("metadata") or {}).get("creationTimestamp")
+        created = metadata_of(self.body or {}).get("creationTimestamp")
         return certificate_start(self.data.get("user.crt", "")) or (
             datetime.fromisoformat(created) if created else None
         )
 
     def annotation(self, name: str) -> str | None:
         """The value of one of the Secret's annotations, or None."""
-        value: str | None = _annotations(self.body).get(name)
+        value: str | None = annotations_of(self.body).get(name)
         return value
 
     def listener_in(self, cluster: Cluster) -> str | None:
         """Name of the cluster's listener whose addresses the Secret has."""
-        listener: str | None = _annotations(self.body).get(labels.LISTENER)
+        listener: str | None = annotations_of(self.body).get(labels.LISTENER)
         return listener or listener_at(cluster, self.data.get("bootstrap.servers"))
 
     @property
@@ -431,10 +432,6 @@ async def _cluster_secret(context: Context, cluster: Cluster, name: str, *keys: 
 
 async def _get_secret(context: Context, namespace: str, name: str) -> Body | None:
     return await context.kube.get("v1", "Secret", namespace, name)
-
-
-def _annotations(secret: Body | None) -> Mapping[str, Any]:
-    return ((secret or {}).get("metadata") or {}).get("annotations") or {}
 
 
 def new_password() -> str:

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from sluice.api.base import SecretKeyReference
+from sluice.api.body import labels_of
 from sluice.api.objects import User
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.conditions import write_fields
@@ -183,7 +184,7 @@ async def _read_password(context: Context, user: User, source: SecretKeyReferenc
     body = await context.kube.get("v1", "Secret", user.namespace, source.name)
     if body is None:
         raise _wait_for_password(user, f"Secret {source.name} doesn't exist in this namespace: create it")
-    if user_of(body) or (body["metadata"].get("labels") or {}).get(labels.MANAGED_BY) == "sluice":
+    if user_of(body) or labels_of(body).get(labels.MANAGED_BY) == "sluice":
         message = (
             f"spec.passwordSecretRef refers to Secret {source.name}, which Sluice writes: use a Secret of your own"
         )

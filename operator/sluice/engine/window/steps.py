@@ -13,6 +13,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.base import API_VERSION
+from sluice.api.body import status_of
 from sluice.api.capabilities import Capability
 from sluice.api.deleted_topic import BEFORE_WINDOW, DeletedTopicStatus, Restoration
 from sluice.api.objects import Cluster, DeletedTopic, Key, Topic, key_of
@@ -381,7 +382,7 @@ class WindowSteps:
         if held is not None:
             return held.by
         bodies = index.of_cluster(cluster, "RetentionHold")
-        new = (body for body in bodies if "heldSince" not in (body.get("status") or {}))
+        new = (body for body in bodies if "heldSince" not in status_of(body))
         return next((key_of(body) for body in new if self._name in topics_named_by_holds([body])), None)
 
     def _first_open_window(self) -> DeletedTopic | None:

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+from sluice.api.body import spec_of
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
@@ -68,7 +69,7 @@ async def delete_grant(kube: Kube, objects: WorkerObjects) -> None:
 async def suspend_worker_job(kube: Kube, objects: WorkerObjects, *, on: bool) -> None:
     """Suspend or resume the workers' Job."""
     found = await find_worker_job(kube, objects)
-    if found is not None and bool((found.get("spec") or {}).get("suspend")) is not on:
+    if found is not None and bool(spec_of(found).get("suspend")) is not on:
         await _patch_job(kube, found, {"suspend": on})
 
 

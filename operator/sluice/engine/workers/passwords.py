@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+from sluice.api.body import metadata_of
 from sluice.engine.runtime.conditions import format_time
 from sluice.engine.user.secret import new_password
 from sluice.kafka.admin.client import KafkaAdmin
@@ -52,7 +53,7 @@ def login_of(secret: Mapping[str, Any] | None) -> WorkerLogin | None:
     files = decode_secret(secret)
     if not files.get("username") or not files.get("password"):
         return None
-    text = ((secret or {}).get("metadata") or {}).get("annotations", {}).get(CREDENTIALS_SINCE) or ""
+    text = metadata_of(secret or {}).get("annotations", {}).get(CREDENTIALS_SINCE) or ""
     try:
         since = datetime.fromisoformat(text)
     except ValueError:

@@ -11,8 +11,8 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 
 from sluice.api.archive import ArchiveLock
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.duration import in_short, milliseconds
-from sluice.api.objects import Body
 from sluice.plan.archive.amendments import ArchiveExpiry, LockedCommits
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms
@@ -104,9 +104,9 @@ def warn_of_lock_changes(body: Body, old_body: Body | None) -> list[str]:
     """Admission warnings for a change that has no effect on the records that are locked already."""
     spec = body["spec"]
     old_body = old_body or {}
-    old_spec = old_body.get("spec") or {}
+    old_spec = spec_of(old_body)
     was_locked = old_spec.get("lock") == ArchiveLock.COMPLIANCE
-    retention = (old_body.get("status") or {}).get("retention") or {}
+    retention = status_of(old_body).get("retention") or {}
     is_shorter = milliseconds(spec["keep"]) < milliseconds(old_spec.get("keep") or "0s")
     warnings = []
     if is_shorter and (was_locked or "lockedUntil" in retention):

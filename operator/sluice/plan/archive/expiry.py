@@ -9,8 +9,9 @@ from enum import Enum
 from typing import Final
 
 from sluice.api.archive import ArchiveSpec
+from sluice.api.body import Body, status_of
 from sluice.api.duration import milliseconds
-from sluice.api.objects import Archive, Body, Key, key_of
+from sluice.api.objects import Archive, Key, key_of
 from sluice.api.replay import ENDED
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.text import format_count
@@ -96,7 +97,7 @@ def find_replayed_topics(jobs: Iterable[Body], archive_id: str) -> dict[str, Key
     """The topic ids that ReplayJobs read from an archive, each with one of these, from their start to their end."""
     needed = {}
     for body in sorted(jobs, key=key_of):
-        status = body.get("status") or {}
+        status = status_of(body)
         plan, is_running = status.get("plan") or {}, status.get("startTime") and status.get("phase") not in ENDED
         if is_running and (plan.get("archive") or {}).get("id") == archive_id:
             for topic_id in [topic["sourceId"] for topic in plan.get("topics") or ()] or [plan["sourceTopicId"]]:

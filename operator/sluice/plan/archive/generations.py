@@ -8,7 +8,8 @@ from datetime import datetime, timedelta
 from itertools import pairwise
 from typing import Final
 
-from sluice.api.objects import Archive, Body, Key
+from sluice.api.body import Body, spec_of, status_of
+from sluice.api.objects import Archive, Key
 from sluice.api.restore import ENDED_PHASES, RestorePhase, RestoreStatus
 from sluice.api.standby import StandbyState
 from sluice.plan.archive.amendments import NewTimeline
@@ -40,8 +41,8 @@ class GenerationClaims:
 
 def is_restore_pending(cluster: Body) -> bool:
     """Whether a MessagingCluster has ``restoreFrom`` or is a standby, and its restore hasn't ended."""
-    restore = (cluster.get("status") or {}).get("restore") or {}
-    has_restore = "restoreFrom" in (cluster.get("spec") or {}) or "standby" in restore
+    restore = status_of(cluster).get("restore") or {}
+    has_restore = "restoreFrom" in spec_of(cluster) or "standby" in restore
     return has_restore and restore.get("phase") not in ENDED_PHASES
 
 

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
 from typing import Any, Final, NamedTuple
 
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.duration import in_short, milliseconds
-from sluice.api.objects import Body, Cluster, Key, key_of
+from sluice.api.objects import Cluster, Key, key_of
 from sluice.plan.archive.expiry import EXPIRY_SLACK
 from sluice.plan.ownership import allows_namespace, find_owners, name_in_kafka
 
@@ -54,11 +55,11 @@ def find_maximum_retentions(cluster: Cluster, bodies: Iterable[Body]) -> dict[st
     by_topic: dict[str, list[MaximumRetention]] = {}
     for body in allowed:
         if key_of(body) in owners:
-            parts = [body["spec"], body.get("status") or {}]
+            parts = [body["spec"], status_of(body)]
             by_topic.setdefault(name_in_kafka(body), []).extend(_list_maximum_retentions(cluster, parts))
         elif body["kind"] == "DeletedTopic" and body["metadata"]["namespace"] == cluster.namespace:
             deleted = body["spec"].get("former") or {}
-            parts = [deleted.get("spec") or {}, deleted]
+            parts = [spec_of(deleted), deleted]
             by_topic.setdefault(body["spec"]["topicName"], []).extend(_list_maximum_retentions(cluster, parts))
     return {name: min(maximums, key=lambda maximum: maximum.room_ms) for name, maximums in by_topic.items() if maximums}
 

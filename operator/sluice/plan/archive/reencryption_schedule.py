@@ -7,8 +7,9 @@ from datetime import UTC, date, datetime, time, timedelta
 from typing import Final, NamedTuple
 
 from sluice.api.archive import REPLACE_KEYS_ANNOTATION
+from sluice.api.body import Body, status_of
 from sluice.api.duration import milliseconds
-from sluice.api.objects import Archive, Body
+from sluice.api.objects import Archive
 from sluice.plan.archive.expiry import find_longest_keep
 from sluice.plan.archive.soft_delete import find_key_recovery_period
 from sluice.plan.archive.writer_full_copy_decisions import WRITER_NOTICE
@@ -79,7 +80,7 @@ def find_erasure_deadline(
     """
     promised = [
         datetime.fromisoformat(part["unreadableFrom"])
-        for status in (body.get("status") or {} for body in erasures)
+        for status in (status_of(body) for body in erasures)
         if (status.get("plan") or {}).get("hash") in hashes
         for part in status.get("archives") or ()
         if part["archiveId"] == archive_id and "unreadableFrom" in part

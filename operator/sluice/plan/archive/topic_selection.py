@@ -8,8 +8,9 @@ from itertools import accumulate
 from typing import Final, NamedTuple
 
 from sluice.api.archive import ArchiveSpec
+from sluice.api.body import Body, labels_of
 from sluice.api.kubernetes import LabelSelector
-from sluice.api.objects import Archive, Body, Cluster, key_of
+from sluice.api.objects import Archive, Cluster, key_of
 from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
 from sluice.plan.archive.internal_topics import INTERNAL_TOPICS
 from sluice.plan.kafka_types import TopicDescription
@@ -241,7 +242,7 @@ def _find_labels(
     owners = set(find_owners((body for body in bodies if body["kind"] == "Topic"), cluster).values())
     for body in bodies:
         if key_of(body) in owners:
-            labels[name_in_kafka(body)] = body["metadata"].get("labels") or {}
+            labels[name_in_kafka(body)] = labels_of(body)
     return labels
 
 

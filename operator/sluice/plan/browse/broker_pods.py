@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import Any, Final, NamedTuple
+from collections.abc import Sequence
+from typing import Final, NamedTuple
 
-Body = Mapping[str, Any]
+from sluice.api.body import Body, status_of
 
 _INSIDE: Final = re.compile(r"([a-z0-9-]+)-[a-z][a-z0-9]*-bootstrap\.([a-z0-9-]+)\.svc(?:\.[a-z0-9.-]+)?:([0-9]+)")
 
@@ -45,7 +45,7 @@ def is_address_of(cluster: Body, servers: Sequence[str]) -> bool:
         return False
     name = cluster["metadata"]["name"]
     services = [names.bootstrap_service(name, listener["name"]) for listener in spec.get("listeners") or ()]
-    conditions = (cluster.get("status") or {}).get("conditions") or ()
+    conditions = status_of(cluster).get("conditions") or ()
     if any((one["type"], one["status"]) == (ConditionType.BOOTSTRAP_SERVICES_READY, "True") for one in conditions):
         services += [service["name"] for service in spec.get("bootstrapServices") or ()]
     return servers[0].partition(".")[0] in services
@@ -62,7 +62,7 @@ def find_broker_pods(cluster: Body | None, servers: Sequence[str]) -> BrokerPods
     if cluster is None:
         raise LookupError("the MessagingCluster doesn't exist: kubectl get messagingclusters.sluice.dev -A lists them")
     spec = cluster["spec"]
-    status = cluster.get("status") or {}
+    status = status_of(cluster)
     port = _find_listener_port(spec, status, servers)
     controller_pools = {pool["name"] for pool in spec.get("nodePools") or () if "broker" not in pool["roles"]}
     ready_first = sorted(status.get("nodes") or (), key=lambda node: not node.get("ready"))

@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
 
+from sluice.api.body import Body, spec_of
 from sluice.api.certificates import NOUNS, Subject
 from sluice.api.cluster_status import ListenerStatus, MessagingClusterStatus, NodeStatus
 from sluice.api.node_requests import DrainState
 from sluice.api.node_restart import NodeRestartState
-from sluice.api.objects import Body, parse_status
+from sluice.api.objects import parse_status
 from sluice.api.storage_status import BrokerStorage
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, summarise_object
 from sluice.plan.browse.standby_view import StandbySummary, summarise_standby
@@ -74,7 +75,7 @@ class ClusterSummary(JsonView):
 def summarise_cluster(body: Body, now: datetime, ca_expires: datetime | None = None) -> ClusterSummary:
     """Summarise a MessagingCluster. ``ca_expires`` counts without ``spec.keys``, where the status doesn't list it."""
     status = parse_status(MessagingClusterStatus, body)
-    spec = body.get("spec") or {}
+    spec = spec_of(body)
     may_be_standby = "restoreFrom" in spec or reports_standby(body)
     return ClusterSummary(
         object=summarise_object(body, now),

@@ -7,9 +7,10 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
+from sluice.api.body import Body, status_of
 from sluice.api.group_dead_letters import DeadLettersStatus
 from sluice.api.group_lag import LagReport, MembershipStatus
-from sluice.api.objects import Body, ConsumerGroup, parse
+from sluice.api.objects import ConsumerGroup, parse
 from sluice.api.reading import read_what_is_known
 from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object
@@ -156,7 +157,7 @@ def find_passed_letters(body: Body | None, facts: GroupAnswers) -> dict[TopicPar
     if body is None or topic is None or topic not in facts.topics:
         return {}
     topic_id = facts.topics[topic].id
-    status = read_what_is_known(DeadLettersStatus, (body.get("status") or {}).get("deadLetters") or {})
+    status = read_what_is_known(DeadLettersStatus, status_of(body).get("deadLetters") or {})
     if status is None or status.topic_id != topic_id:
         status = DeadLettersStatus(topic_id=topic_id)
     passed = {}
@@ -234,7 +235,7 @@ def _read_membership(name: str, body: Body | None, facts: GroupAnswers) -> tuple
     """A group's state, protocol and number of members, from Kafka or else from the ConsumerGroup's status."""
     live = facts.memberships.get(name)
     if live is None:
-        status = (body or {}).get("status") or {}
+        status = status_of(body or {})
         recorded = status.get("membership") or {}
         return recorded.get("state"), recorded.get("protocol"), recorded.get("count")
     is_count_known = live.members or live.empty or live.protocol in (CLASSIC, CONSUMER)

@@ -6,7 +6,8 @@ from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from sluice.api.objects import Body, clusters_of, key_of, ready_condition
+from sluice.api.body import Body, status_of
+from sluice.api.objects import clusters_of, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.plan.browse.object_views import JsonView
 from sluice.plan.hold.held_topics import held_topic_names, pending_hold_topics
@@ -55,7 +56,7 @@ def summarise_hold(body: Body) -> HoldSummary | None:
     caveat = None
     if ready_condition(body).get("reason") == Reason.HOLD_BROKEN:
         caveat = "broken"
-    elif not (body.get("status") or {}).get("heldSince"):
+    elif not status_of(body).get("heldSince"):
         caveat = "not in effect yet"
     key = key_of(body)
     return HoldSummary(key.namespace, key.name, _name_cluster(body), tuple(topics), body["spec"].get("until"), caveat)

@@ -10,7 +10,8 @@ from typing import Any
 from pydantic.alias_generators import to_camel
 
 from sluice.api.base import Model
-from sluice.api.objects import Body, key_of, ready_condition
+from sluice.api.body import Body
+from sluice.api.objects import key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.plan.doctor.finding import Severity
 from sluice.plan.doctor.object_advice import diagnose_object, is_standing_by

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import Any, Final, NamedTuple
+from collections.abc import Sequence
+from typing import Final, NamedTuple
 
-Body = Mapping[str, Any]
+from sluice.api.body import Body, status_of
 
 _LABEL: Final = r"[a-z0-9](?:[a-z0-9-]*[a-z0-9])?"
 _SERVICE: Final = rf"(?P<service>{_LABEL})\.(?P<namespace>{_LABEL})"
@@ -73,7 +73,7 @@ def find_pod_ports(address: BootstrapServiceAddress, service: Body, pods: Sequen
     ports = {}
     for pod in sorted(pods, key=lambda pod: not _is_ready(pod)):
         port = target if isinstance(target, int) else _find_named_port(pod, target)
-        if port is not None and (pod.get("status") or {}).get("phase") == "Running":
+        if port is not None and status_of(pod).get("phase") == "Running":
             ports[pod["metadata"]["name"]] = port
     return ports
 
@@ -101,5 +101,5 @@ def _find_named_port(pod: Body, name: str) -> int | None:
 
 
 def _is_ready(pod: Body) -> bool:
-    conditions = (pod.get("status") or {}).get("conditions") or ()
+    conditions = status_of(pod).get("conditions") or ()
     return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)

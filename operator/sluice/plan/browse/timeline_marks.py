@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 
+from sluice.api.body import status_of
 from sluice.plan.browse.replay_outcomes import ReplayRun, judge_copy, judge_invalid_records, judge_rewind, list_targets
 from sluice.plan.browse.timeline import Curves, MarkKind, PartitionCurve, TimelineMark
 from sluice.plan.text import format_count
@@ -106,7 +107,7 @@ class MarkPlacer:
 
     def mark_job(self, job: Json) -> Iterator[TimelineMark]:
         """Marks of a ReplayJob of the topic's cluster. A dry run has none."""
-        spec, status = job["spec"], job.get("status") or {}
+        spec, status = job["spec"], status_of(job)
         name, state = "{namespace}/{name}".format(**job["metadata"]), status.get("phase", "Pending")
         if status.get("plan") and not spec.get("dryRun"):
             yield from self.mark_copy(name, ReplayRun.of_status(status), status["plan"], status.get("completionTime"))

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-from sluice.api.objects import Body
+from sluice.api.body import Body, status_of
 from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.browse.group_views import GroupRow
 from sluice.plan.browse.hold_views import HoldSummary
@@ -126,7 +126,7 @@ def summarise_topic(
     if parts is None and missing:
         return TopicRow(name, owner, internal, in_kafka=False, partitions=None, replicas=None)
     if parts is None:
-        status = (body or {}).get("status") or {}
+        status = status_of(body or {})
         return TopicRow(
             name, owner, internal, in_kafka=None, partitions=status.get("partitions"), replicas=status.get("replicas")
         )
@@ -150,7 +150,7 @@ def summarise_schema(body: Body | None) -> SchemaSummary | None:
     """The schema of a Topic, if it has one."""
     if body is None or not (spec := body["spec"].get("schema")):
         return None
-    status = (body.get("status") or {}).get("schema") or {}
+    status = status_of(body).get("schema") or {}
     return SchemaSummary(
         spec["format"], status.get("subject"), status.get("version"), status.get("id", spec.get("schemaId"))
     )

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
+from sluice.api.body import Body
 from sluice.api.reasons import Reason
 from sluice.plan.text import name_items
-
-Body = Mapping[str, Any]
 
 _IMPLIED_BY: Final = {"Describe": ("Read", "Write", "Delete", "Alter"), "DescribeConfigs": ("AlterConfigs",)}
 _EVERYTHING: Final = tuple({"resource": kind, "operations": ["All"]} for kind in ("Topic", "Group", "Cluster"))

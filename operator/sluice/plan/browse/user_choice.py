@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
+from sluice.api.body import Body
 from sluice.api.choices import ExternalAuthenticationType
-from sluice.plan.browse.user_acls import Body, KafkaPermission, NameCoverage, UserAcls, is_allowing, list_sample_names
+from sluice.plan.browse.user_acls import KafkaPermission, NameCoverage, UserAcls, is_allowing, list_sample_names
 from sluice.plan.text import join_some
 
 if TYPE_CHECKING:

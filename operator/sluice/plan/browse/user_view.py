@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 
+from sluice.api.body import Body
 from sluice.api.keys import FormerLogin, Login
-from sluice.api.objects import Body, User, cluster_key, parse
+from sluice.api.objects import User, cluster_key, parse
 from sluice.api.restarts import Restart
 from sluice.api.tokens import UserTokens
 from sluice.api.user import Acl, Quotas

@@ -6,17 +6,17 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from sluice.api.body import MutableBody
 from sluice.api.listener import Listener, ListenerType, TlsRoute
 from sluice.api.reasons import Reason
 from sluice.manifests import names
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import ports_of
 from sluice.plan.problem import Problem
 from sluice.plan.text import name_items
 
 
-def find_blocking_services(desired: Sequence[Body], present: Iterable[Body]) -> list[Body]:
+def find_blocking_services(desired: Sequence[MutableBody], present: Iterable[MutableBody]) -> list[MutableBody]:
     """Services to delete first, because they have node ports that the spec gives to other Services.
 
     This happens when a listener is renamed, or two listeners swap ports: Kubernetes doesn't assign a port twice. A

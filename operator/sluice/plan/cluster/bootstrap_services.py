@@ -14,6 +14,7 @@ from enum import Enum, auto
 from typing import Any, Final
 
 from sluice.api.base import ANNOTATE_COMMAND
+from sluice.api.body import status_of
 from sluice.api.cluster import BootstrapService
 from sluice.api.reasons import Reason
 from sluice.api.restore import ENDED_PHASES
@@ -153,7 +154,7 @@ def refuse_early_confirmations(body: Mapping[str, Any], old_body: Mapping[str, A
     """Refusals of confirmations that are added during a restore. They would take effect at any later failover."""
     if old_body is None or not _may_be_restoring(old_body):
         return
-    kafka_id = (old_body.get("status") or {}).get("clusterId")
+    kafka_id = status_of(old_body).get("clusterId")
     for name, confirmed_id in sorted(_list_confirmations(body) - _list_confirmations(old_body)):
         if kafka_id not in (None, confirmed_id):
             continue
@@ -166,7 +167,7 @@ def refuse_early_confirmations(body: Mapping[str, Any], old_body: Mapping[str, A
 
 def _may_be_restoring(body: Mapping[str, Any]) -> bool:
     """Whether a cluster isn't known to have opened. A backup tool can bring a standby back without its status."""
-    status = body.get("status") or {}
+    status = status_of(body)
     if (restore := status.get("restore")) is not None:
         return restore.get("phase") not in ENDED_PHASES
     return "restoreFrom" in body["spec"] and "clusterId" not in status

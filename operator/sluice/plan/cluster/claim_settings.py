@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from sluice.api.base import GROUP
+from sluice.api.body import status_of
 from sluice.api.node_pool import NodePool, Storage
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
@@ -80,7 +81,7 @@ def needs_attributes_class(claim: Mapping[str, Any], wanted: str | None) -> bool
 
 def explain_attributes_class(claim: Mapping[str, Any], wanted: str | None) -> Problem | None:
     """The reason that a volume doesn't have the ``wanted`` VolumeAttributesClass after Sluice has requested it."""
-    status, present = claim.get("status") or {}, claim["spec"].get(ATTRIBUTES_CLASS)
+    status, present = status_of(claim), claim["spec"].get(ATTRIBUTES_CLASS)
     reason = Reason.VOLUME_ATTRIBUTES_NOT_APPLIED
     if wanted is None or (present == wanted and not _is_bound(claim)):
         return None
@@ -117,7 +118,7 @@ def explain_attributes_class(claim: Mapping[str, Any], wanted: str | None) -> Pr
 
 
 def _is_bound(claim: Mapping[str, Any]) -> bool:
-    return (claim.get("status") or {}).get("phase") == "Bound"
+    return status_of(claim).get("phase") == "Bound"
 
 
 def _list_usable(part: str, values: Mapping[str, str]) -> dict[str, str]:

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from typing import Any, Final
+from typing import Final
 
+from sluice.api.body import Body, status_of
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.company_pki import CertificateSource
 from sluice.api.keys import ClusterKeys
@@ -28,7 +29,6 @@ _LAST_SHARE: Final = 0.1
 _LAST_HOURS: Final = timedelta(hours=6)
 _LINGERS: Final = timedelta(hours=1)
 """A root stays in ``ca.crt`` for this long after the last certificate under that root was replaced."""
-Body = Mapping[str, Any]
 
 NOT_INSTALLED: Final = CertificateDefect(
     "cert-manager isn't installed, so no issuer can be used. Install it, or set secretName instead of issuerRef"
@@ -254,7 +254,7 @@ def explain_pending(certificate: Body, requests: Iterable[Body]) -> CertificateD
 
 
 def _condition(body: Body, kind: str) -> Body:
-    return next((cond for cond in (body.get("status") or {}).get("conditions") or () if cond["type"] == kind), {})
+    return next((cond for cond in status_of(body).get("conditions") or () if cond["type"] == kind), {})
 
 
 def _message_of(condition: Body) -> str:

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+from sluice.api.body import spec_of
 from sluice.plan.cluster.evictions import NO_EVICTIONS, plan_budget
 from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState, find_lagging_nodes
 from sluice.plan.cluster.restart_gate import RestartWait
@@ -23,7 +24,7 @@ _CATCHING_UP: Final = timedelta(minutes=15)
 
 def is_being_emptied(machine: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
     """Whether a pod's machine is cordoned, or has a taint that keeps the pod away, as Karpenter adds before a drain."""
-    spec = machine.get("spec") or {}
+    spec = spec_of(machine)
     tolerations = pod["spec"].get("tolerations") or ()
     return bool(spec.get("unschedulable")) or any(
         taint["effect"] != "PreferNoSchedule" and not any(_tolerates(toleration, taint) for toleration in tolerations)

@@ -7,17 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 from pydantic import ValidationError
 
 from sluice.api.base import ANNOTATE_COMMAND, GROUP
+from sluice.api.body import Body, spec_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.api.reading import read
 from sluice.manifests import labels
 from sluice.plan.text import join_some, name_items
-
-Body = Mapping[str, Any]
 
 VOUCH_ANNOTATION: Final = f"{GROUP}/encrypted"
 """Annotation by which an administrator declares a StorageClass or claim encrypted (``"true"``) or not."""
@@ -68,7 +67,7 @@ class EncryptionVerdict:
 def find_encrypted_pools(body: Body) -> dict[str, NodePool]:
     """The pools of a MessagingCluster that require encryption, by name; empty if its spec can't be read."""
     try:
-        pools = read(MessagingClusterSpec, body.get("spec") or {})[0].node_pools
+        pools = read(MessagingClusterSpec, spec_of(body))[0].node_pools
     except ValidationError:  # `list_refusals` reports it
         return {}
     return {pool.name: pool for pool in pools or () if pool.storage.encryption is not None}

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from collections.abc import Iterable
+from typing import Final
 
+from sluice.api.body import Body, labels_of
 from sluice.api.containers import OWN_CONTAINER
 from sluice.manifests import labels
 from sluice.manifests.pods import container_of, pod_spec
 from sluice.plan.cluster.spec_conflicts import heap_fits
 from sluice.plan.text import join_some
-
-Body = Mapping[str, Any]
 
 _HEAP: Final = re.compile(r"-Xmx([0-9]+[kmgKMG])")
 
@@ -66,7 +65,7 @@ def warn_of_small_limits(pods: Iterable[Body], stateful_sets: Iterable[Body]) ->
 
 
 def _node_of(body: Body) -> str | None:
-    node: str | None = (body["metadata"].get("labels") or {}).get(labels.NODE_ID)
+    node: str | None = labels_of(body).get(labels.NODE_ID)
     return node
 
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.containers import OWN_CONTAINER
 from sluice.plan.pod_start_problems import container_status
 
@@ -23,14 +24,14 @@ def is_serving(pod: Mapping[str, Any] | None) -> bool:
     """
     if pod_condition(pod, "Ready").get("status") == "True":
         return True
-    status = (pod or {}).get("status") or {}
+    status = status_of(pod or {})
     others = [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
     return bool(kafka_status(pod).get("ready")) and not all(other.get("ready") for other in others)
 
 
 def has_sidecars(pod: Mapping[str, Any] | None) -> bool:
     """Whether containers run beside Kafka, declared or injected, whose readiness counts for the pod's."""
-    spec = (pod or {}).get("spec") or {}
+    spec = spec_of(pod or {})
     has_native = any(init.get("restartPolicy") for init in spec.get("initContainers") or ())
     return has_native or len(spec.get("containers") or ()) > 1
 
@@ -54,5 +55,5 @@ def serving_since(pod: Mapping[str, Any] | None) -> datetime | None:
 
 def pod_condition(pod: Mapping[str, Any] | None, type_: str) -> Mapping[str, Any]:
     """A pod's condition of this type; empty if it has none."""
-    conditions = ((pod or {}).get("status") or {}).get("conditions") or ()
+    conditions = status_of(pod or {}).get("conditions") or ()
     return next((condition for condition in conditions if condition["type"] == type_), {})

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.body import labels_of, spec_of
+
 _CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
 
 
@@ -20,9 +22,9 @@ class Machine:
 
 def parse_machine(body: Mapping[str, Any]) -> Machine:
     """The machine that a Node object describes."""
-    taints = (body.get("spec") or {}).get("taints") or ()
+    taints = spec_of(body).get("taints") or ()
     is_reserved = any(taint["key"] == _CONTROL_PLANE for taint in taints)
-    return Machine(body["metadata"]["name"], body["metadata"].get("labels") or {}, is_reserved)
+    return Machine(body["metadata"]["name"], labels_of(body), is_reserved)
 
 
 def matches_term(machine: Machine, term: Mapping[str, Any]) -> bool:

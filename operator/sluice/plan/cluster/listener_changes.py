@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from sluice.api.body import spec_of
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.reading import read_what_is_known
@@ -20,8 +21,8 @@ def warn_of_listener_changes(body: Mapping[str, Any], old_body: Mapping[str, Any
     """Warnings on the listeners that an update removes, or whose addresses or protection it changes."""
     if old_body is None:
         return
-    spec = read_what_is_known(MessagingClusterSpec, body.get("spec") or {})
-    old_spec = read_what_is_known(MessagingClusterSpec, old_body.get("spec") or {})
+    spec = read_what_is_known(MessagingClusterSpec, spec_of(body))
+    old_spec = read_what_is_known(MessagingClusterSpec, spec_of(old_body))
     if spec is None or old_spec is None or old_spec.external is not None:
         return
     listeners = {listener.name: listener for listener in spec.listeners}

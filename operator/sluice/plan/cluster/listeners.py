@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any, Final, NamedTuple
+from collections.abc import Iterable
+from typing import Final, NamedTuple
 
+from sluice.api.body import Body, labels_of
 from sluice.api.choices import AuthenticationType
 from sluice.api.cluster_status import ListenerStatus
 from sluice.api.listener import Listener, ListenerType
@@ -13,8 +14,6 @@ from sluice.manifests import labels, names
 from sluice.manifests.statefulset import ports_of
 from sluice.plan.cluster.listener_security import has_same_protection
 from sluice.plan.text import join_some
-
-Body = Mapping[str, Any]
 
 _WORKER_LOGINS: Final = (AuthenticationType.TLS, AuthenticationType.SCRAM_SHA_512)
 
@@ -150,7 +149,7 @@ def served_listeners(listeners: Iterable[Listener], running: Iterable[Body]) -> 
     ports: dict[str, set[str]] = {}
     # Pods come last, so that a pod's ports replace those of its StatefulSet.
     for body in sorted(running, key=lambda found: found["kind"] == "Pod"):
-        marks = body["metadata"].get("labels") or {}
+        marks = labels_of(body)
         if marks.get(labels.BROKER) == "true":
             ports[marks[labels.NODE_ID]] = {port["name"] for port in ports_of(body)}
     everywhere = set.intersection(*ports.values()) if ports else set()

@@ -13,6 +13,7 @@ from functools import cache
 from importlib.resources import files
 from typing import Any, Final
 
+from sluice.api.body import spec_of
 from sluice.api.logging import ROOT_LOGGER, Logging, LogLevel
 from sluice.api.reading import read_what_is_known
 from sluice.plan.text import join_alternatives, join_some
@@ -95,5 +96,5 @@ def warn_of_sensitive_loggers(levels: Mapping[str, LogLevel]) -> list[str]:
 
 def warn_of_log_levels(body: Mapping[str, Any]) -> list[str]:
     """The admission warnings on a MessagingCluster's log levels."""
-    logging = read_what_is_known(Logging, (body.get("spec") or {}).get("logging") or {}) or Logging()
+    logging = read_what_is_known(Logging, spec_of(body).get("logging") or {}) or Logging()
     return [*warn_of_unknown_loggers(logging.levels), *warn_of_sensitive_loggers(logging.levels)]

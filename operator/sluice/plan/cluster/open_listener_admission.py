@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from sluice.api.body import Body, spec_of
 from sluice.api.choices import AuthenticationType
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.listener import Listener
-from sluice.api.objects import Body
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.plan.cluster.listener_peers import admits_everybody, list_effective_peers
@@ -122,4 +122,4 @@ def _list_open_listeners(body: Body | None) -> list[Listener]:
 
 
 def _read_spec(body: Body | None) -> MessagingClusterSpec | None:
-    return None if body is None else read_what_is_known(MessagingClusterSpec, body.get("spec") or {})
+    return None if body is None else read_what_is_known(MessagingClusterSpec, spec_of(body))

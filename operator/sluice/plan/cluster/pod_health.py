@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.containers import OWN_CONTAINER
 from sluice.plan.cluster.failover.termination_message import (
     describe_termination,
@@ -65,7 +66,7 @@ def pod_health(
 
 
 def _describe_stopping(pod: Mapping[str, Any]) -> str:
-    containers = (pod.get("spec") or {}).get("containers") or ()
+    containers = spec_of(pod).get("containers") or ()
     if len(containers) > 1:
         deadline = pod["metadata"]["deletionTimestamp"]
         return f"its pod is stopping (containers that ignore SIGTERM are killed at {deadline})"
@@ -74,7 +75,7 @@ def _describe_stopping(pod: Mapping[str, Any]) -> str:
 
 def _explain_stuck_pod(pod: Mapping[str, Any]) -> str | None:
     """The message for a pod that has failed or can't be scheduled; None for any other pod."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     if status.get("phase") == "Failed":
         return f"its pod has failed: {status.get('message') or status.get('reason') or 'no reason given'}"
     why = explain_unschedulable(pod)
@@ -84,7 +85,7 @@ def _explain_stuck_pod(pod: Mapping[str, Any]) -> str | None:
 
 
 def _explain_stuck_init_container(pod: Mapping[str, Any]) -> str | None:
-    status = pod.get("status") or {}
+    status = status_of(pod)
     for container in status.get("initContainerStatuses") or ():
         waiting = (container.get("state") or {}).get("waiting") or {}
         if waiting.get("reason") in STUCK_REASONS:
@@ -131,7 +132,7 @@ def explain_unschedulable(pod: Mapping[str, Any] | None) -> str | None:
 
 def exceeded_startup_timeout(pod: Mapping[str, Any] | None) -> bool:
     """Whether the startup probe ended the last run of Kafka's container: it was unready for all the time allowed."""
-    containers = ((pod or {}).get("spec") or {}).get("containers") or ()
+    containers = spec_of(pod or {}).get("containers") or ()
     probe = next((item.get("startupProbe") for item in containers if item["name"] == OWN_CONTAINER), None)
     ended, ready = last_termination(kafka_status(pod)), pod_condition(pod, "Ready")
     times = [ended.get("startedAt"), ended.get("finishedAt"), ready.get("lastTransitionTime")]

@@ -4,18 +4,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
 from pydantic import ValidationError
 
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.api.cluster_status import MessagingClusterStatus, NodeStatus
 from sluice.api.node_requests import DRAIN_ANNOTATION, parse_drain
 from sluice.api.reading import read, read_what_is_known
 from sluice.plan.cluster.identity import first_id_of
 from sluice.plan.cluster.removed_ids import PoolChange, name_ids
-
-Body = Mapping[str, Any]
 
 
 def check_removed_ids(body: Body, old: Body | None) -> tuple[list[str], list[str]]:
@@ -44,7 +42,7 @@ def check_removed_ids(body: Body, old: Body | None) -> tuple[list[str], list[str
 
 
 def _read_nodes(body: Body) -> Sequence[NodeStatus]:
-    status = read_what_is_known(MessagingClusterStatus, body.get("status") or {})
+    status = read_what_is_known(MessagingClusterStatus, status_of(body))
     return status.nodes if status else []
 
 
@@ -127,6 +125,6 @@ def _describe_size(pool: NodePool) -> tuple[int, frozenset[int]]:
 
 def _read_pools(body: Body) -> dict[str, NodePool]:
     try:
-        return {pool.name: pool for pool in read(MessagingClusterSpec, body.get("spec") or {})[0].node_pools or ()}
+        return {pool.name: pool for pool in read(MessagingClusterSpec, spec_of(body))[0].node_pools or ()}
     except ValidationError:  # other checks report it
         return {}

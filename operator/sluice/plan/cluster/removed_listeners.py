@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from sluice.api.body import labels_of
 from sluice.api.cluster_status import ListenerStatus
 from sluice.api.listener import Listener
 from sluice.manifests import labels, revision
@@ -32,7 +33,7 @@ class RemovedListener:
 
 def list_broker_templates(running: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     """The brokers among these StatefulSets and pods, and the revisions that they can be rolled back to."""
-    brokers = [body for body in running if (body["metadata"].get("labels") or {}).get(labels.BROKER) == "true"]
+    brokers = [body for body in running if labels_of(body).get(labels.BROKER) == "true"]
     return [template for body in brokers for template in revision.templates_of(body)]
 
 

@@ -13,6 +13,7 @@ from functools import cache
 from importlib.resources import files
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.broker_config import may_set
 from sluice.api.topic_settings import load_definitions
 from sluice.plan.text import join_some
@@ -91,9 +92,9 @@ def describe_misplaced_settings(config: Iterable[str]) -> str | None:
 
 def warn_of_unknown_settings(cluster: Mapping[str, Any]) -> list[str]:
     """Warnings on the other names that a cluster's Kafka version doesn't have. A plugin may read them."""
-    spec = cluster.get("spec") or {}
+    spec = spec_of(cluster)
     config = spec.get("config") or {}
-    version = spec.get("version") or (cluster.get("status") or {}).get("version") or DEFAULT_KAFKA_VERSION
+    version = spec.get("version") or status_of(cluster).get("version") or DEFAULT_KAFKA_VERSION
     of_brokers = load_setting_names().of_brokers
     misplaced = find_misplaced_settings(config)
     warnings: list[str] = []

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from sluice.api.body import status_of
 from sluice.plan.cluster.volumes import quantity_bytes
 
 _SHARED_FROM: Final = 1.5
@@ -24,7 +25,7 @@ _MARGIN: Final = 1.5
 def measure_claim(claim: Mapping[str, Any]) -> int:
     """The bytes that a claim requests or has received, whichever is more. They differ during an expansion."""
     requested = claim["spec"]["resources"]["requests"]["storage"]
-    capacity = ((claim.get("status") or {}).get("capacity") or {}).get("storage", requested)
+    capacity = (status_of(claim).get("capacity") or {}).get("storage", requested)
     return max(quantity_bytes(requested), quantity_bytes(capacity))
 
 

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
+from sluice.api.body import spec_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.reading import read
@@ -56,7 +57,7 @@ def known_conflicts(body: Mapping[str, Any] | None) -> frozenset[str]:
     if body is None or body["kind"] != "MessagingCluster":
         return frozenset()
     try:
-        spec, _ = read(MessagingClusterSpec, body.get("spec") or {})
+        spec, _ = read(MessagingClusterSpec, spec_of(body))
     except ValidationError:
         return frozenset()
     return frozenset(list_spec_conflicts(spec))
@@ -178,7 +179,7 @@ def _is_host(host: str) -> bool:
 def warn_of_unapplied_fields(body: Mapping[str, Any]) -> list[str]:
     """Warnings on fields of ``spec.template`` that a pool doesn't get, because its own template replaces them."""
     try:
-        spec, _ = read(MessagingClusterSpec, body.get("spec") or {})
+        spec, _ = read(MessagingClusterSpec, spec_of(body))
     except ValidationError:
         return []
     common = spec.template.dump_non_defaults()

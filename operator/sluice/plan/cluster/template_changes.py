@@ -7,8 +7,8 @@ from typing import Final, NamedTuple
 
 from pydantic import ValidationError
 
+from sluice.api.body import Body, spec_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool
-from sluice.api.objects import Body
 from sluice.api.pods import PodTemplate
 from sluice.api.reading import read
 
@@ -49,7 +49,7 @@ def list_changed_templates(body: Body, old: Body | None) -> list[PlacedTemplate]
 
 def _find_templates(body: Body) -> Iterator[PlacedTemplate]:
     try:
-        spec, _ = read(MessagingClusterSpec, body.get("spec") or {})
+        spec, _ = read(MessagingClusterSpec, spec_of(body))
     except ValidationError:  # `list_refusals` reports it
         return
     pools = spec.node_pools or []

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
+from sluice.api.body import Body, status_of
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
 from sluice.plan.problem import Problem
 from sluice.plan.text import name_items
-
-Body = Mapping[str, Any]
 
 KNOWN_VERSIONS: Final = ("v1", "v1alpha3", "v1alpha2")
 """Versions of TLSRoute, the preferred one first. The fields that Sluice uses are the same in all."""
@@ -110,7 +109,7 @@ def _describe_trouble(answer: UnservedRoute, names: Sequence[str]) -> str:
 def _unserved_gateways(route: Body, absent: Collection[Gateway]) -> Iterator[UnservedRoute]:
     """Each Gateway that doesn't serve the present generation of a route. ``absent``: Gateways that don't exist."""
     generation = route["metadata"].get("generation", 1)
-    answers = (route.get("status") or {}).get("parents") or ()
+    answers = status_of(route).get("parents") or ()
     for reference in route["spec"]["parentRefs"]:
         parent = gateway, section = _parent(reference, route)
         if gateway in absent:

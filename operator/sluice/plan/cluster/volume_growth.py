@@ -15,6 +15,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final, NamedTuple
 
 from sluice.api.base import ANNOTATE_COMMAND
+from sluice.api.body import status_of
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
 from sluice.plan.cluster.disk_forecast import WINDOW, DiskSample, measure_growth
@@ -98,7 +99,7 @@ class GrowingVolume:
     @property
     def size(self) -> int:
         """The bytes that the volume has, or will have after a pending expansion."""
-        capacity = ((self.claim.get("status") or {}).get("capacity") or {}).get("storage", "0")
+        capacity = (status_of(self.claim).get("capacity") or {}).get("storage", "0")
         return max(quantity_bytes(self.requested), quantity_bytes(capacity))
 
 
@@ -136,7 +137,7 @@ def plan_growth(volume: GrowingVolume, now: datetime) -> GrowthPlan:
 
     The plan has up to two sizes to request. The second is the smallest step, in case Kubernetes rejects the first.
     """
-    if (volume.claim.get("status") or {}).get("phase") != "Bound":
+    if status_of(volume.claim).get("phase") != "Bound":
         return GrowthPlan()
     need = _find_need(volume, now)
     plan = GrowthPlan(trouble=_warn_of_limit(volume, now), left=max(0, volume.limit - volume.size))
@@ -183,7 +184,7 @@ def report_deleted_claim() -> GrowthPlan:
 
 def complete_growth_plan(plan: GrowthPlan, volume: GrowingVolume, now: datetime) -> GrowthPlan:
     """Note in a plan whether the disk is measured, and where the limit is set if the node's pool is gone."""
-    is_bound = (volume.claim.get("status") or {}).get("phase") == "Bound"
+    is_bound = status_of(volume.claim).get("phase") == "Bound"
     is_known = _find_fresh_sample(volume, now) is not None or measure_full_disk(volume.pod) is not None
     plan = replace(plan, is_unmeasured=is_bound and volume.samples is not None and not is_known)
     if plan.trouble is None or volume.has_pool:

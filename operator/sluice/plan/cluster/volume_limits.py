@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from sluice.api.body import spec_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
 from sluice.api.cluster_status import MessagingClusterStatus
 from sluice.api.objects import parse_status
@@ -67,7 +68,7 @@ def warn_of_volume_limits(body: Mapping[str, Any], old: Mapping[str, Any] | None
 
 
 def _read_spec(body: Mapping[str, Any]) -> MessagingClusterSpec | None:
-    return read_what_is_known(MessagingClusterSpec, body.get("spec") or {})
+    return read_what_is_known(MessagingClusterSpec, spec_of(body))
 
 
 def _read_pools(body: Mapping[str, Any]) -> list[NodePool]:

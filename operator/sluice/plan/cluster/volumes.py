@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.base import FIELD_MANAGER
+from sluice.api.body import status_of
 from sluice.api.node_pool import Storage
 from sluice.api.quantity import parse_quantity
 from sluice.manifests import labels
@@ -41,7 +42,7 @@ def quantity_bytes(text: str) -> int:
 def size_of(claim: Mapping[str, Any]) -> str:
     """The size of a claim's volume: its capacity while a resize is pending, otherwise the requested size."""
     requested: str = claim["spec"]["resources"]["requests"]["storage"]
-    has: str | None = ((claim.get("status") or {}).get("capacity") or {}).get("storage")
+    has: str | None = (status_of(claim).get("capacity") or {}).get("storage")
     return requested if has is None or quantity_bytes(has) >= quantity_bytes(requested) else has
 
 
@@ -142,7 +143,7 @@ _REFUSED: Final = ("Infeasible", "Failed")
 
 def find_claim_condition(claim: Mapping[str, Any], type_: str) -> Mapping[str, Any]:
     """A claim's condition of this type; empty unless it is true."""
-    conditions = (claim.get("status") or {}).get("conditions") or ()
+    conditions = status_of(claim).get("conditions") or ()
     return next((found for found in conditions if found["type"] == type_ and found["status"] == "True"), {})
 
 
@@ -150,7 +151,7 @@ def describe_resize(claim: Mapping[str, Any]) -> tuple[str, bool]:
     """The state of a claim's pending resize in words, and whether that state is an error."""
     type_ = next((type_ for type_ in _GROWS if find_claim_condition(claim, type_)), "")
     why, has_failed = _GROWS.get(type_, "the storage driver hasn't started to resize it"), type_.endswith("Error")
-    state = ((claim.get("status") or {}).get("allocatedResourceStatuses") or {}).get("storage", "")
+    state = (status_of(claim).get("allocatedResourceStatuses") or {}).get("storage", "")
     message = find_claim_condition(claim, type_).get("message") if has_failed else None
     if state.endswith(_REFUSED):
         why, has_failed = f"the storage driver has rejected the size with the status {state}", True

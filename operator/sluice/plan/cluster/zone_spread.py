@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
+from sluice.api.body import spec_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
 from sluice.api.reading import read
 from sluice.api.reasons import Reason
@@ -174,7 +175,7 @@ def warn_of_narrow_partitions(
 def warn_of_pool_zones(body: Mapping[str, Any]) -> list[str]:
     """Admission warnings on a MessagingCluster whose pools use zones, but that wouldn't outlast the loss of one."""
     try:
-        pools = read(MessagingClusterSpec, body.get("spec") or {})[0].node_pools or []
+        pools = read(MessagingClusterSpec, spec_of(body))[0].node_pools or []
     except ValidationError:
         return []
     return [*_warn_of_mixed_racks(pools), *_warn_of_few_zones(pools)]

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Final
 
 from sluice.api.base import ANNOTATE_COMMAND
+from sluice.api.body import Body, spec_of
 from sluice.api.cluster import NodePool
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
@@ -17,7 +18,6 @@ from sluice.plan.cluster.kubernetes_nodes import Machine, matches_term
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_sentences, join_some, name_items
 
-Body = Mapping[str, Any]
 _UNKNOWN: Final = frozenset[str]()
 
 
@@ -127,7 +127,7 @@ def list_zone_refusals(pool: NodePool, nodes: Iterable[tuple[Node, NodeLocation]
 
 def find_required_zone(pod: Body, key: str) -> str | None:
     """The only value of the label ``key`` that the node affinity of a pod or pod template allows; else None."""
-    affinity = ((pod.get("spec") or {}).get("affinity") or {}).get("nodeAffinity") or {}
+    affinity = (spec_of(pod).get("affinity") or {}).get("nodeAffinity") or {}
     terms = (affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}).get("nodeSelectorTerms") or ()
     zones = _list_named_zones(terms, key)
     return min(zones) if len(zones) == 1 else None
@@ -135,7 +135,7 @@ def find_required_zone(pod: Body, key: str) -> str | None:
 
 def list_volume_terms(volume: Body) -> Sequence[Body]:
     """The terms of a PersistentVolume's node affinity; none if every machine can use the volume."""
-    required = ((volume.get("spec") or {}).get("nodeAffinity") or {}).get("required") or {}
+    required = (spec_of(volume).get("nodeAffinity") or {}).get("required") or {}
     return required.get("nodeSelectorTerms") or ()
 
 

@@ -11,7 +11,8 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from sluice.api.base import PAUSED_ANNOTATION
-from sluice.api.objects import Body, Key, is_paused, key_of
+from sluice.api.body import Body, annotations_of, labels_of, spec_of, status_of
+from sluice.api.objects import Key, is_paused, key_of
 from sluice.api.placement import Transfer
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
@@ -171,7 +172,7 @@ def _diagnose_partitions(facts: ClusterFacts) -> Iterator[DoctorFinding]:
 def _diagnose_pods(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFinding]:
     """Findings on pods, volumes and Kubernetes nodes. ``blocks`` describes the work that a pod's failure prevents."""
     for pod in facts.pods:
-        marks = pod["metadata"].get("labels") or {}
+        marks = labels_of(pod)
         if labels.REPLAY_JOB in marks:
             blocks = f"this worker's share of ReplayJob {marks[labels.REPLAY_JOB]}"
         elif archive := marks.get(labels.owner_label("Archive")):
@@ -192,8 +193,8 @@ def _diagnose_missing_pods(facts: ClusterFacts, now: datetime) -> Iterator[Docto
     """Findings for Kafka nodes that have no pod."""
     if "Pod" in facts.hidden:
         return
-    keep_running = list_annotated_brokers(((facts.cluster or {}).get("metadata") or {}).get("annotations") or {})
-    for node in ((facts.cluster or {}).get("status") or {}).get("nodes") or ():
+    keep_running = list_annotated_brokers(annotations_of(facts.cluster))
+    for node in status_of(facts.cluster or {}).get("nodes") or ():
         if node.get("transfer") == Transfer.DRAINING and not node.get("ready") and node.get("id") not in keep_running:
             continue  # it has stopped, or may
         blocks = "partitions that have no other in-sync replica, and restarts of other Kafka nodes"
@@ -239,7 +240,7 @@ def _diagnose_release(
 
 def _diagnose_refused_pods(deployment: Body) -> Iterator[DoctorFinding]:
     key = _key(deployment)
-    status = deployment.get("status") or {}
+    status = status_of(deployment)
     for condition in status.get("conditions") or ():
         if condition["type"] == "ReplicaFailure" and condition["status"] == "True":
             what = f"Kubernetes rejects its pods: {condition.get('message') or condition.get('reason')}"
@@ -251,10 +252,10 @@ def _diagnose_refused_pods(deployment: Body) -> Iterator[DoctorFinding]:
 
 
 def _diagnose_ready_replicas(deployment: Body, show_logs: str) -> Iterator[DoctorFinding]:
-    if (deployment.get("status") or {}).get("readyReplicas"):
+    if status_of(deployment).get("readyReplicas"):
         return
     key = _key(deployment)
-    if (deployment.get("spec") or {}).get("replicas") == 0:
+    if spec_of(deployment).get("replicas") == 0:
         what = "the operator is scaled to 0 replicas"
         command = f"kubectl -n {key.namespace} scale deployment {key.name} --replicas=1"
     else:
@@ -265,7 +266,7 @@ def _diagnose_ready_replicas(deployment: Body, show_logs: str) -> Iterator[Docto
 
 def _diagnose_lease(operator: OperatorFacts, show_logs: str, now: datetime) -> Iterator[DoctorFinding]:
     key = Key("Lease", _key(operator.deployment).namespace, operator.lease_name)
-    lease = (operator.lease or {}).get("spec") or {}
+    lease = spec_of(operator.lease or {})
     renewed = parse_time(lease.get("renewTime"))
     longest_silence = timedelta(seconds=_LEASES * (lease.get("leaseDurationSeconds") or 15))
     if not lease.get("holderIdentity") or renewed is None:
@@ -289,7 +290,7 @@ def _diagnose_webhooks(operator: OperatorFacts, then: str) -> Iterator[DoctorFin
         body, about = by_kind.get(kind), Key(kind, "", operator.configuration)
         if body is None:
             key = _key(operator.deployment)
-            release = (operator.deployment["metadata"].get("labels") or {}).get(labels.INSTANCE, key.name)
+            release = labels_of(operator.deployment).get(labels.INSTANCE, key.name)
             show_release = f"helm -n {key.namespace} status {release}"
             yield DoctorFinding(
                 Severity.ERROR,
@@ -330,7 +331,7 @@ def _key(body: Body) -> Key:
 
 def diagnose_majority_down(cluster: Mapping[str, Any]) -> Iterator[DoctorFinding]:
     """A finding if most controllers or most brokers are down."""
-    status, key = cluster.get("status") or {}, key_of(cluster)
+    status, key = status_of(cluster), key_of(cluster)
     ready = next((entry for entry in status.get("conditions") or () if entry["type"] == "Ready"), None)
     if ready is None or ready["reason"] != Reason.WAITING_FOR_NODES:
         return
@@ -357,7 +358,7 @@ def is_stopped(cluster: Mapping[str, Any] | None, pods: Iterable[Mapping[str, An
     if cluster is None or not is_paused(cluster):
         return False
     running = {pod["metadata"]["name"] for pod in pods if "deletionTimestamp" not in pod["metadata"]}
-    nodes = (cluster.get("status") or {}).get("nodes") or ()
+    nodes = status_of(cluster).get("nodes") or ()
     return bool(nodes) and running.isdisjoint(f"{node['name']}-0" for node in nodes)
 
 
@@ -390,7 +391,7 @@ def diagnose_setting_names(cluster: Mapping[str, Any]) -> Iterator[DoctorFinding
     key = key_of(cluster)
     then = f"kubectl -n {key.namespace} edit messagingclusters.sluice.dev {key.name}"
     blocks = "nothing, but the brokers run as if the setting weren't there"
-    for sentence in find_misplaced_settings((cluster.get("spec") or {}).get("config") or {}).values():
+    for sentence in find_misplaced_settings(spec_of(cluster).get("config") or {}).values():
         yield DoctorFinding(Severity.NOTE, key, "IgnoredSetting", sentence, blocks, then)
     for sentence in warn_of_unknown_settings(cluster):
         yield DoctorFinding(Severity.NOTE, key, "UnknownSetting", sentence, "nothing", then)

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import cast
 
+from sluice.api.body import Body
 from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.cluster_status import MessagingClusterStatus
-from sluice.api.objects import Body, key_of, known_status
+from sluice.api.objects import key_of, known_status
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerVolumeState
 from sluice.plan.doctor.finding import DoctorFinding, Severity

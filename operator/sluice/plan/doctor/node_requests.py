@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import cast
 
+from sluice.api.body import Body
 from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.cluster_status import MessagingClusterStatus, NodeStatus
 from sluice.api.node_requests import DrainState
 from sluice.api.node_restart import NodeRestartState, RequestedRestart
-from sluice.api.objects import Body, Key, key_of, known_status
+from sluice.api.objects import Key, key_of, known_status
 from sluice.plan.cluster.node_requests.audit import read_drain_requesters
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time
 from sluice.plan.doctor.object_advice import LONG

@@ -9,9 +9,10 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.base import PAUSED_ANNOTATION
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.erasure_terms import ErasurePhase
 from sluice.api.node_requests import DrainState
-from sluice.api.objects import KINDS, Body, Key, is_paused, key_of, ready_condition
+from sluice.api.objects import KINDS, Key, is_paused, key_of, ready_condition
 from sluice.api.reading import read
 from sluice.api.reasons import Reason
 from sluice.api.replay_phase import ENDED, ReplayPhase
@@ -343,7 +344,7 @@ it can skip a reason that is reported there already."""
 
 def is_finished(body: Body) -> bool:
     """Whether the object is a replay that has ended, or an erasure that has its result."""
-    status = body.get("status") or {}
+    status = status_of(body)
     if body["kind"] == "Erasure":
         return "phase" in status and (status.get("result") or {}).get("phase") == status["phase"]
     return body["kind"] == "ReplayJob" and status.get("phase") in ENDED
@@ -351,7 +352,7 @@ def is_finished(body: Body) -> bool:
 
 def is_dry_run(body: Body) -> bool:
     """Whether the object is a replay that is only planned. Its refusal is an answer, and nothing depends on it."""
-    return body["kind"] == "ReplayJob" and bool((body.get("spec") or {}).get("dryRun"))
+    return body["kind"] == "ReplayJob" and bool(spec_of(body).get("dryRun"))
 
 
 def is_standing_by(body: Body) -> bool:
@@ -366,7 +367,7 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
     if "deletionTimestamp" in body["metadata"]:
         return
     yield from _diagnose_pause(body, key)
-    conditions = {entry["type"]: entry for entry in (body.get("status") or {}).get("conditions") or ()}
+    conditions = {entry["type"]: entry for entry in status_of(body).get("conditions") or ()}
     ready = conditions.get("Ready")
     if ready is None:
         yield from _diagnose_unprocessed(body, key, now)
@@ -507,7 +508,7 @@ def _diagnose_deletion(body: Body, key: Key, now: datetime) -> Iterator[DoctorFi
     if since is None or now - since < SOON:
         return
     finalizers = list(body["metadata"].get("finalizers") or ())
-    ready = [c for c in (body.get("status") or {}).get("conditions") or () if c["type"] == "Ready"]
+    ready = [c for c in status_of(body).get("conditions") or () if c["type"] == "Ready"]
     detail = (
         (f"; its Ready condition reports: {ready[0].get('message', '')}")
         if ready and ready[0]["status"] != "True"
@@ -556,7 +557,7 @@ def _diagnose_reassignment(
         yield from _diagnose_condition(key, reconciling, now)
     elif any(
         node.get("transfer") and (node.get("drain") or {}).get("state") != DrainState.DRAINED
-        for node in (body.get("status") or {}).get("nodes") or ()
+        for node in status_of(body).get("nodes") or ()
     ):
         since = parse_time((reconciling or {}).get("lastTransitionTime"))
         what, blocks = ready.get("message", ""), "nothing: clients aren't affected"
@@ -567,7 +568,7 @@ def _diagnose_reassignment(
 
 def _diagnose_disks(body: Body, key: Key, *, can_grow: bool) -> Iterator[DoctorFinding]:
     """Findings for brokers' disks that will be full soon. ``can_grow``: nothing hinders ``storage.growTo``."""
-    for entry in (body.get("status") or {}).get("storage") or ():
+    for entry in status_of(body).get("storage") or ():
         if entry["room"] != Room.ENOUGH:
             disk, _ = read(BrokerStorage, entry)
             yield _diagnose_filling_disk(body, key, disk, can_grow=can_grow)
@@ -598,7 +599,7 @@ def _diagnose_filling_disk(body: Body, key: Key, disk: BrokerStorage, *, can_gro
 
 def _diagnose_connect_offsets(body: Body, key: Key) -> Iterator[DoctorFinding]:
     """A suggestion for an Archive. It is only a note, because Sluice can't be sure what a topic is used for."""
-    topics = (body.get("spec") or {}).get("topics") or {}
+    topics = spec_of(body).get("topics") or {}
     listed = topics.get("connectOffsets") or []
     if unlisted := [name for name in body["status"].get("unlistedConnectOffsets") or () if name not in listed]:
         what = (
@@ -611,7 +612,7 @@ def _diagnose_connect_offsets(body: Body, key: Key) -> Iterator[DoctorFinding]:
 
 def _diagnose_standby_choice(body: Body, key: Key) -> Iterator[DoctorFinding]:
     """A primary that closes for any standby, or that won't close for one of its standbys."""
-    if "standbys" in (body.get("spec") or {}):
+    if "standbys" in spec_of(body):
         reason, blocks = "StandbyNotAllowed", "a switchover to that standby, and closing this cluster after a failover"
     else:
         reason, blocks = "StandbysNotListed", "nothing, but a standby that you didn't choose can close this cluster"
@@ -633,7 +634,7 @@ def _diagnose_standby(body: Body, key: Key) -> Iterator[DoctorFinding]:
 
 def _diagnose_postponed(body: Body, key: Key, ready: Body) -> Iterator[DoctorFinding]:
     """Findings about changes that a healthy cluster postpones on request."""
-    status = body.get("status") or {}
+    status = status_of(body)
     waiting = [node["name"] for node in status.get("nodes") or () if not node.get("current", True)]
     if waiting:
         what = f"nodes are waiting for a restart ({', '.join(waiting)}): {ready.get('message', '')}"

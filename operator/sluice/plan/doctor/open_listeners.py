@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime
 
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.choices import AuthenticationType
-from sluice.api.objects import Body, key_of, ready_condition
+from sluice.api.objects import key_of, ready_condition
 from sluice.api.open_listeners import OpenListenerStatus
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
@@ -17,9 +18,9 @@ from sluice.plan.user.open_listener_messages import describe_listener_use, is_un
 
 def read_open_listeners(cluster: Body) -> list[OpenListenerStatus]:
     """The status of each open listener in a cluster's spec. It is empty if the operator hasn't reported on it."""
-    stored = {entry["name"]: entry for entry in (cluster.get("status") or {}).get("openListeners") or ()}
+    stored = {entry["name"]: entry for entry in status_of(cluster).get("openListeners") or ()}
     statuses = []
-    for listener in (cluster.get("spec") or {}).get("listeners") or ():
+    for listener in spec_of(cluster).get("listeners") or ():
         if listener.get("authentication") != AuthenticationType.NONE:
             continue
         status = read_what_is_known(OpenListenerStatus, stored.get(listener["name"], {}))

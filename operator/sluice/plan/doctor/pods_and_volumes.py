@@ -7,7 +7,8 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.objects import Body, Key
+from sluice.api.body import Body, spec_of, status_of
+from sluice.api.objects import Key
 from sluice.manifests import labels
 from sluice.plan.cluster.failover.lost_kubernetes_nodes import describe_lost_machines, volume_machine_labels
 from sluice.plan.cluster.failover.termination_message import DiskTrouble, termination_message
@@ -36,7 +37,7 @@ def diagnose_pod(pod: Body, blocks: str, now: datetime) -> Iterator[DoctorFindin
     deadline = parse_time(pod["metadata"].get("deletionTimestamp"))
     if deadline is not None:
         if now - deadline >= _STARTS:
-            node = (pod.get("spec") or {}).get("nodeName") or "its node"
+            node = spec_of(pod).get("nodeName") or "its node"
             what = f"its deletion is overdue; {node} may be unreachable"
             yield DoctorFinding(Severity.ERROR, key, "Terminating", what, blocks, _describe(key), deadline)
         return
@@ -59,7 +60,7 @@ def _diagnose_unready_pod(key: Key, pod: Body, blocks: str, now: datetime) -> li
         stuck += _diagnose_disk(key, pod["metadata"], container, blocks) or _diagnose_waiting(key, container, blocks)
     if stuck:
         return stuck
-    status = pod.get("status") or {}
+    status = status_of(pod)
     since = _find_unready_time(pod)
     if status.get("phase") == "Failed":
         what = status.get("message") or status.get("reason") or "it has failed, and no reason is given"
@@ -74,13 +75,13 @@ def _diagnose_unready_pod(key: Key, pod: Body, blocks: str, now: datetime) -> li
 
 
 def _find_condition(body: Body, type_: str) -> Body:
-    status = body.get("status") or {}
+    status = status_of(body)
     conditions = {condition["type"]: condition for condition in status.get("conditions") or ()}
     return conditions.get(type_) or {}
 
 
 def _list_container_statuses(pod: Body) -> list[Body]:
-    status = pod.get("status") or {}
+    status = status_of(pod)
     return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
 
 
@@ -113,7 +114,7 @@ def diagnose_missing_pod(
 
 def diagnose_volume(claim: Body, classes: Sequence[Body], now: datetime) -> Iterator[DoctorFinding]:
     """Findings for a volume claim that is unbound, lost, terminating or resizing. ``classes``: StorageClasses."""
-    meta, status = claim["metadata"], claim.get("status") or {}
+    meta, status = claim["metadata"], status_of(claim)
     key = Key("PersistentVolumeClaim", meta["namespace"], meta["name"])
     then = f"kubectl -n {key.namespace} describe persistentvolumeclaim {key.name}"
     if (since := parse_time(meta.get("deletionTimestamp"))) is not None:
@@ -145,7 +146,7 @@ def diagnose_volume(claim: Body, classes: Sequence[Body], now: datetime) -> Iter
 
 def diagnose_lost_volume(claim: Body, disks: Sequence[Body], machines: Sequence[Body]) -> Iterator[DoctorFinding]:
     """A finding if a claim's PersistentVolume (among ``disks``) is on a lost Kubernetes node (``machines``)."""
-    meta, name = claim["metadata"], (claim.get("spec") or {}).get("volumeName")
+    meta, name = claim["metadata"], spec_of(claim).get("volumeName")
     cluster = (meta.get("labels") or {}).get(labels.CLUSTER, "")
     then = f"kubectl -n {meta['namespace']} describe messagingclusters.sluice.dev {cluster}"
     for disk in (disk for disk in disks if disk["metadata"]["name"] == name):
@@ -157,7 +158,7 @@ def diagnose_lost_volume(claim: Body, disks: Sequence[Body], machines: Sequence[
 def diagnose_machine(node: Body, pods: Sequence[Body]) -> Iterator[DoctorFinding]:
     """Findings for a Kubernetes node that runs some of these pods, and isn't ready or is under pressure."""
     name = node["metadata"]["name"]
-    here = sorted(pod["metadata"]["name"] for pod in pods if (pod.get("spec") or {}).get("nodeName") == name)
+    here = sorted(pod["metadata"]["name"] for pod in pods if spec_of(pod).get("nodeName") == name)
     if not here:
         return
     ready = _find_condition(node, "Ready")
@@ -249,7 +250,7 @@ def _logs(key: Key, *, previous: bool = False) -> str:
 
 def explain_unbound_claim(claim: Body, classes: Sequence[Body]) -> str:
     """The reason that a claim gets no volume, as far as its StorageClass explains it; ``classes``: all that exist."""
-    name = (claim.get("spec") or {}).get("storageClassName")
+    name = spec_of(claim).get("storageClassName")
     if not name:
         return (
             "it specifies no StorageClass, and the Kubernetes cluster has no default class. Choose a class from"
@@ -268,11 +269,11 @@ def diagnose_volume_zones(pod: Body, claims: Sequence[Body], classes: Sequence[B
     immediate_classes = {
         body["metadata"]["name"] for body in classes if body.get("volumeBindingMode", "Immediate") != _AFTER_SCHEDULING
     }
-    volumes = (pod.get("spec") or {}).get("volumes") or ()
+    volumes = spec_of(pod).get("volumes") or ()
     mounted_claims = {(volume.get("persistentVolumeClaim") or {}).get("claimName") for volume in volumes}
     for claim in claims:
         meta = claim["metadata"]
-        class_name = (claim.get("spec") or {}).get("storageClassName")
+        class_name = spec_of(claim).get("storageClassName")
         if meta["name"] not in mounted_claims or class_name not in immediate_classes:
             continue
         key = Key("PersistentVolumeClaim", meta["namespace"], meta["name"])
@@ -288,6 +289,6 @@ def diagnose_volume_zones(pod: Body, claims: Sequence[Body], classes: Sequence[B
 
 def _is_kept_from_its_volumes(pod: Body) -> bool:
     """Whether the scheduler reports that a pod can't run where its volumes are."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
+    conditions = status_of(pod).get("conditions") or ()
     message = next((str(entry.get("message")) for entry in conditions if entry["type"] == "PodScheduled"), "")
     return any(words in message for words in _ELSEWHERE)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from sluice.api.base import ConditionType
-from sluice.api.objects import Body, key_of
+from sluice.api.body import Body, labels_of, status_of
+from sluice.api.objects import key_of
 from sluice.manifests import labels
 from sluice.plan.cluster.kubernetes_nodes import parse_machine
 from sluice.plan.cluster.zone_spread import ZONE_LABEL, NodePlace, assess_quorum
@@ -15,7 +16,7 @@ from sluice.plan.doctor.object_advice import ADVICE, format_command
 
 def diagnose_quorum_zones(cluster: Body, pods: Sequence[Body], machines: Sequence[Body]) -> Iterator[DoctorFinding]:
     """A finding if one zone has a majority of the controllers, and the cluster's condition can't tell."""
-    status = cluster.get("status") or {}
+    status = status_of(cluster)
     states = {condition["type"]: condition["status"] for condition in status.get("conditions") or ()}
     if states.get(ConditionType.QUORUM_SPREAD) != "Unknown" or not machines:
         return
@@ -33,7 +34,7 @@ def _locate_controllers(cluster: Body, pods: Sequence[Body]) -> list[NodePlace]:
     zone_labels = {pool["name"]: pool.get("rackTopologyKey") for pool in cluster["spec"].get("nodePools") or ()}
     controllers = []
     for pod in pods:
-        pod_labels = pod["metadata"].get("labels") or {}
+        pod_labels = labels_of(pod)
         if labels.CONTROLLER not in pod_labels:
             continue
         node_id = int(pod_labels[labels.NODE_ID])

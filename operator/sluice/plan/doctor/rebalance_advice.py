@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from sluice.api.body import Body
 from sluice.api.cluster_status import MessagingClusterStatus
-from sluice.api.objects import Body, key_of, parse_status
+from sluice.api.objects import key_of, parse_status
 from sluice.api.rebalance_request import RebalanceRequest
 from sluice.plan.doctor.finding import DoctorFinding, Severity
 from sluice.plan.replicas.rebalance_messages import format_command

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.body import status_of
 from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Key, key_of
 from sluice.plan.kafka_types import ConfigValue
@@ -98,5 +99,5 @@ def lowered_topics(erasures: Iterable[Mapping[str, Any]]) -> dict[str, LoweredSe
             {setting["name"]: ConfigValue(setting["value"], setting["overridden"]) for setting in previous},
         )
         for body in erasures
-        if (previous := (status := body.get("status") or {}).get("formerSettings"))
+        if (previous := (status := status_of(body)).get("formerSettings"))
     }

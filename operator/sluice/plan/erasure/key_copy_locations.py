@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.erasure import Copy
 from sluice.api.erasure_terms import CopyPlace
 from sluice.api.storage_status import BrokerVolume, BrokerVolumeState
@@ -55,7 +56,7 @@ class CopyingReplay:
 
 def dead_letter_routes(group: Spec, cluster: str) -> Iterator[CopyRoute]:
     """The routes from each topic of a ConsumerGroup (an unparsed object) to its dead-letter topic."""
-    meta, spec, status = group["metadata"], group.get("spec") or {}, group.get("status") or {}
+    meta, spec, status = group["metadata"], spec_of(group), status_of(group)
     if (dead := (spec.get("deadLetters") or {}).get("topic")) is not None:
         for name in sorted({*(spec.get("topics") or ()), *(status.get("topicIds") or ())}):
             why = f"ConsumerGroup {meta['namespace']}/{meta['name']} uses it for dead letters of {name}"

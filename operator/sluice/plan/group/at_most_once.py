@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from sluice.api.objects import Body
+from sluice.api.body import Body, spec_of, status_of
 from sluice.plan.group.start_positions import KnownTopics, added_partitions, partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import name_in_kafka
@@ -45,7 +45,7 @@ def find_topics_kept_for(group: str, bodies: Iterable[Body]) -> set[str]:
 def _list_retentions(body: Body) -> list[Body]:
     """The retention that is asked for, and the one in effect. A Topic may be deleted before its change is applied."""
     deleted = body["spec"].get("former") or {}
-    parts = body["spec"], body.get("status") or {}, deleted.get("spec") or {}, deleted
+    parts = body["spec"], status_of(body), spec_of(deleted), deleted
     return [part.get("retention") or {} for part in parts]
 
 

@@ -6,8 +6,9 @@ from collections.abc import Iterable
 from datetime import datetime
 from typing import Final
 
+from sluice.api.body import Body, status_of
 from sluice.api.group import GroupOrigin
-from sluice.api.objects import Body, ConsumerGroup, key_of
+from sluice.api.objects import ConsumerGroup, key_of
 from sluice.api.replay_rewind import RESERVED_GROUPS
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.late_requests import REQUEST_LIMIT_TEXT
@@ -58,7 +59,7 @@ def explain_kept_group(
     """
     if group.status.group_id != group_id(group) or group.status.cluster_id != cluster_id:
         return "this object has never managed it in the Kafka cluster that the MessagingCluster currently points to"
-    same_kafka = [body for body in elsewhere if (body.get("status") or {}).get("clusterId") == cluster_id]
+    same_kafka = [body for body in elsewhere if status_of(body).get("clusterId") == cluster_id]
     for body in (*of_cluster, *same_kafka):
         if "deletionTimestamp" not in body["metadata"] and name_in_kafka(body) == group_id(group):
             return f"{key_of(body)} also refers to it"

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Final
 
+from sluice.api.body import status_of
 from sluice.api.choices import StartFrom
 from sluice.api.group import ConsumerGroupSpec, Notice
 from sluice.api.reading import read_what_is_known
@@ -32,7 +33,7 @@ def new_notice(reason: Reason, message: str, now: datetime, *, loss: bool, recor
 
 def stored_notices(body: Mapping[str, Any] | None) -> list[Notice]:
     """The notices in the body of a ConsumerGroup, as far as this release knows them."""
-    notices = (read_what_is_known(Notice, notice) for notice in ((body or {}).get("status") or {}).get("notices") or ())
+    notices = (read_what_is_known(Notice, notice) for notice in status_of(body or {}).get("notices") or ())
     return [notice for notice in notices if notice is not None and notice.reason in list(Reason)]
 
 
@@ -78,7 +79,7 @@ def moved_to_start_notice(positions: Positions, ends: AllEnds, previous: Iterabl
 def is_being_rewound(group: str, jobs: Iterable[Mapping[str, Any]]) -> bool:
     """Whether one of these ReplayJobs is an unfinished Rewind of the group, and may change its offsets."""
     for body in jobs:
-        spec, status = body["spec"], body.get("status") or {}
+        spec, status = body["spec"], status_of(body)
         if spec.get("mode") == Mode.REWIND and spec["rewind"]["group"] == group and not spec.get("dryRun"):
             changed = status.get("observedGeneration") != body["metadata"].get("generation", 1)
             if changed or status.get("phase") not in ENDED:

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from sluice.api.body import status_of
 from sluice.api.choices import StartFrom
 from sluice.api.objects import Cluster, ConsumerGroup
 from sluice.plan.ownership import is_status_of_kafka, name_in_kafka
@@ -115,7 +116,7 @@ def kept_partitions(
     names = {
         name_in_kafka(body)
         for body in bodies
-        for part in (body["spec"], body.get("status") or {})
+        for part in (body["spec"], status_of(body))
         if group_id(group) in (part.get("retention") or {}).get("untilConsumedBy", {}).get("groups", ())
     }
     started = {*history.topic_ids, *(place.topic for place in committed)}

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from sluice.api.body import Body, status_of
 from sluice.api.erasure_terms import ErasurePhase
-from sluice.api.objects import Body, key_of
+from sluice.api.objects import key_of
 from sluice.api.replay import ReplayPhase
 from sluice.plan.standby.handover import HandoverStage, PrimaryReport, PromotionRequest
 from sluice.plan.text import format_count, name_items
@@ -18,7 +19,7 @@ _REQUEST_LIFETIME_MS: Final = 600_000
 
 def read_stage(archive: Body) -> str | None:
     """The stage in an Archive's status, or None if no standby follows the archive."""
-    return ((archive.get("status") or {}).get("handover") or {}).get("stage")
+    return (status_of(archive).get("handover") or {}).get("stage")
 
 
 def list_unfinished_work(bodies: Iterable[Body], *, is_closing: bool) -> list[str]:
@@ -28,7 +29,7 @@ def list_unfinished_work(bodies: Iterable[Body], *, is_closing: bool) -> list[st
     """
     found = set()
     for body in bodies:
-        key, status = key_of(body), body.get("status") or {}
+        key, status = key_of(body), status_of(body)
         phase = status.get("phase")
         if key.kind == "ReplayJob" and phase in (ReplayPhase.RUNNING, ReplayPhase.SUSPENDED):
             found.add(f"{key} hasn't finished on the primary: wait for it, or cancel it")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.objects import Key, clusters_of, key_of
 
 POLICY: Final = Key("RetentionHold", "", "")
@@ -13,7 +14,7 @@ POLICY: Final = Key("RetentionHold", "", "")
 
 def protection_of(body: Mapping[str, Any] | None) -> bool | None:
     """``spec.deletionProtection`` of a cluster; None if it isn't set."""
-    value: bool | None = ((body or {}).get("spec") or {}).get("deletionProtection")
+    value: bool | None = spec_of(body or {}).get("deletionProtection")
     return value
 
 
@@ -35,7 +36,7 @@ def find_hold_protected(holds: Iterable[Mapping[str, Any]]) -> dict[Key, str]:
     """
     by_cluster: dict[Key, Key] = {}
     for body in sorted(holds, key=key_of):
-        if not (body.get("status") or {}).get("topics"):
+        if not status_of(body).get("topics"):
             continue
         hold = key_of(body)
         for cluster in clusters_of(body):

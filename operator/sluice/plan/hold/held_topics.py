@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY
@@ -89,14 +90,14 @@ def pending_hold_topics(body: Mapping[str, Any]) -> list[str]:
 
     They count as held. After an outage of Kafka or the operator, a later deletion would otherwise overtake the hold.
     """
-    metadata, status = body["metadata"], body.get("status") or {}
+    metadata, status = body["metadata"], status_of(body)
     if status.get("topics") or status.get("heldSince"):
         return []
     if "deletionTimestamp" in metadata or RELEASED_BY in (metadata.get("annotations") or {}):
         return []
     if any(condition.get("reason") in _HOLDS_NOTHING for condition in status.get("conditions") or ()):
         return []
-    names = (body.get("spec") or {}).get("topics")
+    names = spec_of(body).get("topics")
     return [name for name in names if isinstance(name, str)] if isinstance(names, list) else []
 
 
@@ -109,7 +110,7 @@ def hold_acls(holds: Iterable[Mapping[str, Any]]) -> set[AclBinding]:
     """The Deny ACLs that these RetentionHolds (unparsed objects) have created."""
     rules: set[AclBinding] = set()
     for body in holds:
-        rules |= cluster_deny_acls((body.get("status") or {}).get("clusterDenied") or ())
+        rules |= cluster_deny_acls(status_of(body).get("clusterDenied") or ())
         rules = rules.union(*(topic_deny_acls(topic["name"], topic.get("denied") or ()) for topic in _topics(body)))
     return rules
 
@@ -130,4 +131,4 @@ def describe_held_topic(name: str, hold: Key | None) -> str:
 
 
 def _topics(body: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
-    yield from (body.get("status") or {}).get("topics") or ()
+    yield from status_of(body).get("topics") or ()

@@ -7,9 +7,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from sluice.api.base import ClusterReference
+from sluice.api.body import Body
 from sluice.api.choices import AuthenticationType
 from sluice.api.containers import OWN_PREFIX
-from sluice.api.objects import Body, cluster_key
+from sluice.api.objects import cluster_key
 from sluice.api.topic import DEFAULT_REPLICAS
 from sluice.api.user import Operation, ResourceType
 from sluice.plan.importing.conversion import (

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from sluice.api.base import PAUSED_ANNOTATION
+from sluice.api.body import Body
 from sluice.api.choices import AuthenticationType
 from sluice.api.containers import OWN_PREFIX
-from sluice.api.objects import Body
 from sluice.api.topic import DEFAULT_PARTITIONS, DEFAULT_REPLICAS
 from sluice.api.user import Operation, PatternType, ResourceType
 from sluice.plan.importing.conversion import (

@@ -8,7 +8,8 @@ from typing import Final
 from pydantic import BaseModel, ConfigDict, Field
 
 from sluice.api.base import GROUP
-from sluice.api.objects import Body, Cluster, Key, key_of, ready_condition
+from sluice.api.body import Body
+from sluice.api.objects import Cluster, Key, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.plan.erasure.compaction_settings import LOWERED, has_erasure_settings
 from sluice.plan.kafka_types import AclBinding, ConfigValue

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from sluice.api.objects import Body
+from sluice.api.body import Body
 
 SET_BY_KUBERNETES: Final = (
     "creationTimestamp",

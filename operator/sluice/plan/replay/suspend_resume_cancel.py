@@ -20,6 +20,7 @@ from typing import Any, Final
 from pydantic import TypeAdapter, ValidationError
 
 from sluice.api.base import GROUP, Model
+from sluice.api.body import annotations_of, spec_of, status_of
 from sluice.api.replay import ReplayControl, Wanted
 from sluice.api.replay_pace import Pace
 
@@ -149,11 +150,11 @@ def update_control_record(body: Mapping[str, Any], old: Mapping[str, Any] | None
     ``body`` is the ReplayJob that ``user`` writes at the time ``at``. Each new request or change of pace in it is
     appended to the record. Requests and paces are compared by their digests.
     """
-    before = _annotations(old)
-    old_status = (old or {}).get("status") or {}
+    before = annotations_of(old)
+    old_status = status_of(old or {})
     handled = (old_status.get("control") or {}).get("handled") or ()
     seen_digests = {*_list_requests(before), *handled, _digest_pace_of(body if old is None else old)}
-    reasons_by_digest = {**_list_requests(_annotations(body)), _digest_pace_of(body): ""}
+    reasons_by_digest = {**_list_requests(annotations_of(body)), _digest_pace_of(body): ""}
     new = [
         RecordedAct(act=act, user=user, at=at, reason=reason)
         for act, reason in reasons_by_digest.items()
@@ -209,15 +210,11 @@ def _list_requests(annotations: Mapping[str, str]) -> dict[str, str]:
 
 
 def _digest_pace_of(body: Mapping[str, Any]) -> str:
-    pace = (body.get("spec") or {}).get("pace")
+    pace = spec_of(body).get("pace")
     try:
         return pace_digest(Pace.model_validate(pace) if pace else None)
     except ValidationError:  # the API server refuses it, or it is of a later release
         return token_digest(_PACE, str(pace))
-
-
-def _annotations(body: Mapping[str, Any] | None) -> Mapping[str, str]:
-    return ((body or {}).get("metadata") or {}).get("annotations") or {}
 
 
 def _shorten(text: str) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from sluice.api.body import spec_of
 from sluice.api.storage_status import BrokerVolume, BrokerVolumeState
 from sluice.manifests import labels
 
@@ -27,7 +28,7 @@ def list_claimed_volumes(claims: Iterable[Mapping[str, Any]]) -> list[BrokerVolu
             BrokerVolume(
                 broker=int(node),
                 claim=meta["name"],
-                persistent_volume=(claim.get("spec") or {}).get("volumeName") or None,
+                persistent_volume=spec_of(claim).get("volumeName") or None,
                 state=BrokerVolumeState.RETIRED if is_retired else BrokerVolumeState.IN_USE,
             )
         )
@@ -46,7 +47,7 @@ def list_released_volumes(before: Iterable[BrokerVolume], claimed: Sequence[Brok
 
 def keeps_records(body: Mapping[str, Any] | None, volume: BrokerVolume, namespace: str) -> bool:
     """Whether a released PersistentVolume still has its records. A provisioner reuses the name of one that it wiped."""
-    claim = ((body or {}).get("spec") or {}).get("claimRef") or {}
+    claim = spec_of(body or {}).get("claimRef") or {}
     return (claim.get("namespace"), claim.get("name")) == (namespace, volume.claim)
 
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from sluice.api.objects import Body, Cluster
+from sluice.api.body import Body, annotations_of, spec_of
+from sluice.api.objects import Cluster
 from sluice.api.placement import REBALANCE_ANNOTATION
 from sluice.api.rebalance_request import parse_rebalance_request
 from sluice.plan.admission_verdict import AdmissionVerdict
@@ -18,7 +19,7 @@ def review_rebalance_request(body: Body, old: Body | None) -> AdmissionVerdict:
         request = parse_rebalance_request(value)
     except ValueError as error:
         return AdmissionVerdict([f"the annotation {REBALANCE_ANNOTATION} is invalid: {error}"], [])
-    if request.has_options and "external" in (body.get("spec") or {}):
+    if request.has_options and "external" in spec_of(body):
         why = f"Sluice rebalances only the clusters that it runs, so remove the annotation {REBALANCE_ANNOTATION}"
         return AdmissionVerdict([why], [])
     return AdmissionVerdict([], [])
@@ -31,4 +32,4 @@ def read_rebalance_token(cluster: Cluster) -> str | None:
 
 
 def _read_value(body: Body | None) -> str | None:
-    return (((body or {}).get("metadata") or {}).get("annotations") or {}).get(REBALANCE_ANNOTATION)
+    return annotations_of(body).get(REBALANCE_ANNOTATION)

@@ -8,8 +8,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
+from sluice.api.body import Body, status_of
 from sluice.api.choices import SchemaFormat
-from sluice.api.objects import Body, Cluster, Key, key_of
+from sluice.api.objects import Cluster, Key, key_of
 from sluice.api.schema import Against, Compatibility, RegistryUse, SchemaStatus, TopicSchema
 from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.schema.compatibility import hash_text, name_version
@@ -143,7 +144,7 @@ def find_registering_topics(bodies: Iterable[Body], cluster: Cluster) -> dict[st
             continue
         subject = schema.get("subject") or f"{name_in_kafka(body)}-value"
         if tenancy.refusal(body) is None and not explain_foreign_subject(tenancy.of(metadata["namespace"]), subject):
-            status = (body.get("status") or {}).get("schema") or {}
+            status = status_of(body).get("schema") or {}
             has_it = (status.get("subject"), status.get("registry")) == (subject, RegistryUse.REGISTER)
             claims.append((not has_it, metadata["creationTimestamp"], key_of(body), subject))
     # The best claim sorts lowest. In reverse order it comes last, and overwrites the others.

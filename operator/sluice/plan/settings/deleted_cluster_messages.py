@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from sluice.api.body import Body, status_of
 from sluice.api.deleted_topic import DeletedTopicSpec
 from sluice.api.erasure import ErasureSpec
 from sluice.api.former_setting import FormerSetting
-from sluice.api.objects import AnyResource, Body, DeletedTopic, Erasure, cluster_key
+from sluice.api.objects import AnyResource, DeletedTopic, Erasure, cluster_key
 from sluice.api.topic import RETENTION_MS
 from sluice.plan.text import name_items
 from sluice.plan.window.lookup import is_catching_up, is_open, is_original, parse_windows
@@ -20,7 +21,7 @@ def warn_of_unfinished_changes(bodies: Sequence[Body]) -> list[str]:
     """Warnings for the deletion of a MessagingCluster, from the bodies of its DeletedTopics and Erasures."""
     windows = filter(is_original, parse_windows(body for body in bodies if body["kind"] == "DeletedTopic"))
     names = {window.spec.topic_name for window in windows if is_open(window) or is_catching_up(window)}
-    names |= {body["spec"]["topic"] for body in bodies if (body.get("status") or {}).get("formerSettings")}
+    names |= {body["spec"]["topic"] for body in bodies if status_of(body).get("formerSettings")}
     if not names:
         return []
     return [

@@ -9,8 +9,9 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Final
 
+from sluice.api.body import Body
 from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
@@ -21,7 +22,6 @@ from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.topic.record_lifetime import MIN_LAG
 from sluice.plan.window.lookup import DeletionWindows, is_open, own_retention
 
-Body = Mapping[str, Any]
 Config = Mapping[str, ConfigValue]
 OwnSettings = Callable[[TopicDescription, Config], Config]
 """A function from a topic and its config in Kafka to that config without temporary overrides."""

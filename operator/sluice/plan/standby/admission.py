@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from sluice.api.objects import Body, ready_condition
+from sluice.api.body import Body, spec_of
+from sluice.api.objects import ready_condition
 from sluice.api.reasons import Reason
 from sluice.api.standby import Promotion
 from sluice.plan.standby.open_now import warn_of_ignored_open_now
@@ -20,8 +21,8 @@ def warn_of_standby_changes(body: Body, old: Body | None) -> list[str]:
     """The warnings for an update of ``spec.restoreFrom``. No change is refused, because Git may repeat any of them."""
     if old is None:
         return []
-    wanted = (body.get("spec") or {}).get("restoreFrom")
-    before = (old.get("spec") or {}).get("restoreFrom")
+    wanted = spec_of(body).get("restoreFrom")
+    before = spec_of(old).get("restoreFrom")
     if wanted == before:
         return []
     if not reports_standby(old):

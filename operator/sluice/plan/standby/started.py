@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from sluice.api.body import status_of
 from sluice.api.objects import Cluster
 from sluice.api.restore import ENDED_PHASES
 from sluice.api.standby import StandbyState
@@ -20,7 +21,7 @@ def is_standby(cluster: Cluster) -> bool:
 
 def reports_standby(body: Mapping[str, Any]) -> bool:
     """Like `is_standby`, for an unparsed cluster, whose spec may be invalid. It doesn't compare the Kafka ids."""
-    restore = (body.get("status") or {}).get("restore") or {}
+    restore = status_of(body).get("restore") or {}
     return "standby" in restore and "startTime" in restore and restore.get("phase") not in ENDED_PHASES
 
 

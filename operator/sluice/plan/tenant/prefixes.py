@@ -10,8 +10,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple
 
+from sluice.api.body import Body
 from sluice.api.choices import AuthenticationType
-from sluice.api.objects import Body, Cluster
+from sluice.api.objects import Cluster
 from sluice.api.tenant import Tenant
 from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.api.user import Operation, PatternType, Permission, ResourceType, UserSpec

@@ -11,7 +11,8 @@ from enum import StrEnum
 from typing import Final
 
 from sluice.api.archive import WRITER_GROUPS
-from sluice.api.objects import Body, Key, clusters_of, with_source_topic
+from sluice.api.body import Body
+from sluice.api.objects import Key, clusters_of, with_source_topic
 from sluice.api.user import Operation, PatternType, Permission, ResourceType
 
 

@@ -8,8 +8,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from sluice.api.base import GROUP
-
-Body = Mapping[str, Any]
+from sluice.api.body import Body, annotations_of, status_of
 
 CONFIRMED_BY: Final = f"{GROUP}/consented-by"
 """On a Topic or a MessagingCluster: JSON with the user of each confirmation, by its key and value."""
@@ -19,7 +18,7 @@ _SAME_REQUEST: Final = timedelta(minutes=1)
 
 def deleter_of(body: Body | None) -> str | None:
     """The user who deleted a Topic. An earlier request, which another webhook has refused, doesn't count."""
-    request = ((body or {}).get("status") or {}).get("deletion")
+    request = status_of(body or {}).get("deletion")
     deleted_at = (body or {}).get("metadata", {}).get("deletionTimestamp")
     if not request or not deleted_at:
         return None
@@ -41,7 +40,7 @@ def record_confirmations(body: Body, old: Body | None, user: str) -> str | None:
 def confirming_users(body: Body | None) -> dict[str, str | None]:
     """An object's confirmations of a shorter retention, each with the user who gave it, if that is recorded."""
     try:
-        known = json.loads((((body or {}).get("metadata") or {}).get("annotations") or {}).get(CONFIRMED_BY, "{}"))
+        known = json.loads(annotations_of(body).get(CONFIRMED_BY, "{}"))
     except ValueError:  # it was edited while no operator answered
         known = None
     users = known if isinstance(known, dict) else {}

@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
+from sluice.api.body import status_of
 from sluice.api.reasons import Reason
 from sluice.api.retention import AppliedRetention, LateRecords
 from sluice.api.retention_status import Finding, RetentionWatch
@@ -52,7 +53,7 @@ def topics_named_by_holds(holds: Iterable[Mapping[str, Any]]) -> set[str]:
     """Topics that the bodies of RetentionHolds name, unless these are over or refused: a new one has no status yet."""
     names: set[str] = set()
     for body in holds:
-        reasons = {condition.get("reason") for condition in (body.get("status") or {}).get("conditions") or ()}
+        reasons = {condition.get("reason") for condition in status_of(body).get("conditions") or ()}
         if reasons.isdisjoint(_OVER_OR_REFUSED):
             names.update(body["spec"].get("topics") or ())
     return names

@@ -5,8 +5,9 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Cluster, Topic, is_paused, key_of
@@ -31,8 +32,6 @@ from sluice.plan.topic.record_lifetime import (
 )
 from sluice.plan.topic.shorter_retention_confirmation import find_cuts, find_lowered_lag, is_compacted
 from sluice.plan.topic.shorter_retention_effect import describe_total_loss, is_keep_lowered, is_shortening_waiting
-
-Body = Mapping[str, Any]
 
 _MINUTE: Final = 60_000
 _HOUR: Final = 60 * _MINUTE
@@ -303,7 +302,7 @@ def check_cluster_classes(old: Body | None, spec: MessagingClusterSpec, topics: 
     delays = _known_delays(spec)
     if delays is not None:
         yield from filter(None, (explain_tight_class(class_, delays) for class_ in classes))
-    old_spec = (old or {}).get("spec") or {}
+    old_spec = spec_of(old or {})
     old_entries = (old_spec.get("retention") or {}).get("classes") or ()
 
     old_names = {entry.get("name") for entry in old_entries}
@@ -354,7 +353,7 @@ def _known_delays(spec: MessagingClusterSpec) -> DeletionDelays | None:
 
 def describe_longer_retention(retention: Retention, topics: Iterable[Body]) -> list[str]:
     """Sentences about topics that keep records for longer than their class says, until somebody confirms."""
-    waiting = [body for body in topics if is_shortening_waiting(body.get("status") or {}) or is_paused(body)]
+    waiting = [body for body in topics if is_shortening_waiting(status_of(body)) or is_paused(body)]
     warnings = []
     for class_ in sorted(retention.classes, key=lambda class_: class_.name):
         bodies = [

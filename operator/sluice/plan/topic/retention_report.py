@@ -10,6 +10,7 @@ from typing import Any, Final
 from pydantic import BaseModel, ConfigDict, Field
 
 from sluice.api.base import ConditionType, Model
+from sluice.api.body import spec_of, status_of
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.reasons import Reason
@@ -125,7 +126,7 @@ def with_trimming(facts: RetentionFacts, topics: Iterable[Mapping[str, Any]]) ->
     """Shorten the reported lifetimes of topics whose consumed records Sluice deletes early (``untilConsumedBy``)."""
     by_name = dict(facts.topics)
     for body in topics:
-        has, kept = (body.get("status") or {}).get("retention") or {}, by_name.get(name := name_in_kafka(body))
+        has, kept = status_of(body).get("retention") or {}, by_name.get(name := name_in_kafka(body))
         if kept is None or kept.shortest_ms is None or (rule := has.get("untilConsumedBy")) is None:
             continue
         earlier = milliseconds(rule["atMost"])
@@ -139,7 +140,7 @@ def with_broken_maximum_retentions(facts: RetentionFacts, topics: Iterable[Mappi
     reasons = {
         name_in_kafka(body): condition.get("reason", "")
         for body in topics
-        for condition in (body.get("status") or {}).get("conditions") or ()
+        for condition in status_of(body).get("conditions") or ()
         if condition.get("type") == ConditionType.CEILING_KEPT.value
     }
     updated = {}
@@ -167,7 +168,7 @@ def with_holds(facts: RetentionFacts, cluster: Key, holds: Iterable[Mapping[str,
         if cluster not in clusters_of(body):
             continue
         hold = ("/".join(key_of(body)[1:]), body["spec"].get("until") or "")
-        held = {topic["name"] for topic in (body.get("status") or {}).get("topics") or ()}
+        held = {topic["name"] for topic in status_of(body).get("topics") or ()}
         for name in held & topics.keys():
             topics[name] = topics[name].model_copy(update={"holds": (*topics[name].holds, hold)})
     return RetentionFacts(topics=topics)
@@ -242,8 +243,8 @@ def _describe_promise(kept: KeptTopic, now: datetime) -> str:
 
 def _describe_applied_class(body: Mapping[str, Any]) -> str:
     """The class that a Topic has in Kafka. One that it names and doesn't have yet is marked."""
-    wanted = ((body.get("spec") or {}).get("retention") or {}).get("class") or ""
-    has = ((body.get("status") or {}).get("retention") or {}).get("class") or ""
+    wanted = (spec_of(body).get("retention") or {}).get("class") or ""
+    has = (status_of(body).get("retention") or {}).get("class") or ""
     return str(wanted) if wanted == has else f"{wanted or 'none'} (not applied)"
 
 

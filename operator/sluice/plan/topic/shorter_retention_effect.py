@@ -9,6 +9,7 @@ from typing import Any
 from pydantic import Field
 
 from sluice.api.base import ConditionType, Model
+from sluice.api.body import status_of
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Key, clusters_of, key_of, ready_condition
 from sluice.api.reasons import Reason
@@ -109,7 +110,7 @@ def describe_shortening(records: int, size: int | None, groups: Iterable[str], r
 
 def describe_total_loss(topics: Iterable[Mapping[str, Any]]) -> str:
     """A sentence that sums up the records which the pending shorter retentions of these Topics would delete."""
-    shortenings = [(body.get("status") or {}).get("shortening") or {} for body in topics]
+    shortenings = [status_of(body).get("shortening") or {} for body in topics]
     if any("records" not in loss for loss in shortenings):
         return "Sluice hasn't counted the records of all these Topics"
     records = sum(loss["records"] for loss in shortenings)
@@ -145,7 +146,7 @@ def change_rows(
     """
     rows = []
     for body in topics:
-        status = body.get("status") or {}
+        status = status_of(body)
         shortening = status.get("shortening") or {}
         lowered_keeps = [
             f"keep {status['retention']['keep']} → {class_.keep}" for class_ in classes if is_keep_lowered(body, class_)
@@ -191,7 +192,7 @@ def replay_positions(topic: TopicDescription, jobs: Iterable[Mapping[str, Any]])
     """The offsets that unfinished ReplayJobs still have to read in the topic, by job and partition."""
     by_replay: dict[str, dict[TopicPartition, int]] = {}
     for body in jobs:
-        status = body.get("status") or {}
+        status = status_of(body)
         plan = status.get("plan")
         if not plan or status.get("phase") in ENDED or body["spec"].get("dryRun"):
             continue

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from sluice.api.objects import Body, Cluster
+from sluice.api.body import Body, spec_of, status_of
+from sluice.api.objects import Cluster
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_KEYS, RETENTION_MS
 from sluice.api.topic_settings import normalize_settings
 from sluice.plan.kafka_types import ConfigValue
@@ -18,9 +19,9 @@ def warn_of_unconfirmed_changes(body: Body, old: Body | None, cluster: Cluster |
     """The warnings for more partitions and a shorter retention. Only Kafka knows whether the topic contains records."""
     if old is None or "deletionTimestamp" in body["metadata"]:
         return
-    spec = body.get("spec") or {}
-    before = old.get("spec") or {}
-    present = (old.get("status") or {}).get("partitions") or before.get("partitions")
+    spec = spec_of(body)
+    before = spec_of(old)
+    present = status_of(old).get("partitions") or before.get("partitions")
     if spec.get("partitions") != before.get("partitions") and (warning := warn_of_more_partitions(spec, present)):
         yield warning
     yield from _warn_of_shorter_retention(spec, before, cluster)

@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple
 
 from sluice.api.base import ConditionType
+from sluice.api.body import status_of
 from sluice.api.duration import milliseconds
 from sluice.api.reasons import Reason
 from sluice.api.retention import UntilConsumedBy
@@ -35,7 +36,7 @@ _LATEST_MS: Final = 253_402_300_799_000
 def trim_delay_ms(topic_id: str, topics: Iterable[Mapping[str, Any]]) -> int | None:
     """Milliseconds after which Sluice deletes consumed records of a topic, by the bodies of Topics; None: never."""
     for body in topics:
-        status = body.get("status") or {}
+        status = status_of(body)
         if status.get("topicId") == topic_id and "untilConsumedBy" in (status.get("retention") or {}):
             return milliseconds(status["retention"]["keep"])
     return None

@@ -13,9 +13,9 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from sluice.api.base import GROUP
+from sluice.api.body import Body, annotations_of, spec_of, status_of
 from sluice.api.certificates import KeysStatus
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, FormerLogin
-from sluice.api.objects import Body
 from sluice.api.reasons import Reason
 from sluice.api.restarts import Restart, RestartState
 from sluice.manifests import labels
@@ -95,7 +95,7 @@ def restart_patch(user: str, mark: str) -> dict[str, Any]:
 
 def parse_workload(body: Body, user: str) -> Workload:
     """Read the rollout state of a Deployment, StatefulSet or DaemonSet, and this User's restart mark in it."""
-    metadata, spec, status = body["metadata"], body["spec"], body.get("status") or {}
+    metadata, spec, status = body["metadata"], body["spec"], status_of(body)
     if body["kind"] == "DaemonSet":
         wanted = status.get("desiredNumberScheduled", 0)
         names = ("currentNumberScheduled", "updatedNumberScheduled", "numberAvailable", "numberReady")
@@ -104,7 +104,7 @@ def parse_workload(body: Body, user: str) -> Workload:
         names = ("replicas", "updatedReplicas", "availableReplicas", "readyReplicas")
     present, updated, available, ready = (status.get(name, 0) for name in names)
     current = status.get("observedGeneration", 0) >= metadata["generation"]
-    annotations = (spec["template"].get("metadata") or {}).get("annotations") or {}
+    annotations = annotations_of(spec["template"])
     return Workload(
         mark=annotations.get(restart_annotation(user)),
         by_hand=_parse_time(annotations.get(_BY_HAND, "")),
@@ -377,9 +377,9 @@ def requests_revocation(body: Body, old: Body | None) -> bool:
 
 
 def _spec(body: Body | None) -> Body:
-    return (body or {}).get("spec") or {}
+    return spec_of(body or {})
 
 
 def _sets_annotation(body: Body, old: Body | None, name: str) -> bool:
-    now, before = ((((obj or {}).get("metadata") or {}).get("annotations") or {}).get(name) for obj in (body, old))
+    now, before = (annotations_of(obj).get(name) for obj in (body, old))
     return bool(now) and now != before

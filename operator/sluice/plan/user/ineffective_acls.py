@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
+from sluice.api.body import spec_of
 from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Cluster, User
 from sluice.api.user import Acl, Operation, PatternType, Permission, ResourceType
@@ -181,13 +182,13 @@ def _find_host_problems(body: Mapping[str, Any], old: Mapping[str, Any] | None) 
 
 def _list_hosts(body: Mapping[str, Any]) -> list[tuple[str, str | None, str]]:
     """Resource, name and host of each ACL."""
-    acls = (body.get("spec") or {}).get("acls") or ()
+    acls = spec_of(body).get("acls") or ()
     return [(acl["resource"], acl.get("name"), acl.get("host", ANY)) for acl in acls]
 
 
 def _acls(body: Mapping[str, Any]) -> list[tuple[tuple[str, str | None, str], list[str]]]:
     """Resource, name and pattern of each ACL, and its operations."""
-    acls = (body.get("spec") or {}).get("acls") or ()
+    acls = spec_of(body).get("acls") or ()
     return [
         ((acl["resource"], acl.get("name"), acl.get("pattern", PatternType.LITERAL.value)), acl["operations"])
         for acl in acls

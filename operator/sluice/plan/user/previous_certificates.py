@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from sluice.api.body import Body, status_of
 from sluice.api.choices import AuthenticationType
-from sluice.api.objects import Body, Cluster, User
+from sluice.api.objects import Cluster, User
 
 
 def accepts_previous_certificates(user: User, cluster: Cluster) -> bool:
@@ -27,7 +28,7 @@ def warn_of_late_strimzi_keys(body: Body, old_body: Body | None, cluster: Cluste
     if not is_added or body["spec"].get("authentication", AuthenticationType.TLS) != AuthenticationType.TLS:
         return []
     name = body["spec"].get("userName") or body["metadata"]["name"]
-    login = ((old_body.get("status") or {}).get("login") or {}).get("name")
+    login = (status_of(old_body).get("login") or {}).get("name")
     if login in (None, name):
         return []
     return [

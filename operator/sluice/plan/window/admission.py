@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from datetime import datetime
-from typing import Any
 
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Cluster, DeletedTopic
 from sluice.plan.window.lookup import describe_taken_topic, find_open_window, is_open, is_original, may_restore
 from sluice.plan.window.minimum_retention import add_duration
-
-Body = Mapping[str, Any]
 
 
 def check_topic_window(old: Body | None, body: Body, windows: Iterable[DeletedTopic]) -> Iterator[str]:
@@ -25,14 +23,14 @@ def check_topic_window(old: Body | None, body: Body, windows: Iterable[DeletedTo
 
 def warn_of_long_windows(body: Body, old: Body | None, cluster: Cluster | None, now: datetime) -> Iterator[str]:
     """Warn of new or longer deletion windows within which a disk may fill up. A refusal would leave no window."""
-    of_its_own = ((old or {}).get("status") or {}).get("storage") or []
+    of_its_own = status_of(old or {}).get("storage") or []
     disks, before = [disk.manifest() for disk in cluster.status.storage] if cluster else of_its_own, _windows(old)
     for what, window in _windows(body).items():
         yield from _check_room(what, window, before.get(what), disks, now)
 
 
 def _windows(body: Body | None) -> dict[str, str | None]:
-    spec = (body or {}).get("spec") or {}
+    spec = spec_of(body or {})
     classes = (spec.get("retention") or {}).get("classes") or ()
     of_classes = {f"deletionWindow of retention class {item['name']}": item.get("deletionWindow") for item in classes}
     return {"spec.deletionWindow": spec.get("deletionWindow"), **of_classes}
@@ -40,7 +38,7 @@ def _windows(body: Body | None) -> dict[str, str | None]:
 
 def find_removed_classes(old: Body | None, spec: MessagingClusterSpec) -> set[str]:
     """The names of the retention classes that a change of a MessagingCluster removes."""
-    before = (((old or {}).get("spec") or {}).get("retention") or {}).get("classes") or ()
+    before = (spec_of(old or {}).get("retention") or {}).get("classes") or ()
     kept = spec.retention.classes if spec.retention else ()
     return {entry.get("name") for entry in before} - {class_.name for class_ in kept}
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import Any
 
 from sluice.api.base import ANNOTATE_COMMAND
+from sluice.api.body import Body, spec_of, status_of
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
 from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
@@ -19,8 +19,6 @@ from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.times import format_time
 from sluice.plan.topic.applied_retention_tracking import with_spent_confirmation
 from sluice.plan.window.minimum_retention import mark_minimum_retentions_left
-
-Body = Mapping[str, Any]
 
 
 def is_original(window: DeletedTopic) -> bool:
@@ -51,7 +49,7 @@ class DeletionWindows:
         self._bodies: dict[tuple[Key, str] | str, list[Body]] = {}
         self._by_name: dict[str, list[Body]] = {}
         for body in bodies:
-            spec = body.get("spec") or {}
+            spec = spec_of(body)
             self._by_name.setdefault(spec.get("topicName", ""), []).append(body)
             for lookup_key in (
                 *((cluster, spec.get("topicName", "")) for cluster in clusters_of(body)),
@@ -105,7 +103,7 @@ def may_restore(window: DeletedTopic, namespace: str, annotations: Mapping[str, 
 
 def with_claimed_name(body: Body, windows: Iterable[DeletedTopic]) -> Body:
     """A restoring Topic with ``status.topicName`` filled in, so that it outranks older Topics that want the name."""
-    status = body.get("status") or {}
+    status = status_of(body)
     if status.get("topicName"):
         return body
     for window in windows:

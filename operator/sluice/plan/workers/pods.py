@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+from sluice.api.body import spec_of, status_of
 from sluice.api.reasons import Reason
 from sluice.manifests.workers import FAULTLESS_EXIT_CODES, OUTAGE_EXIT_CODES, WORKER_CONTAINER
 from sluice.plan.pod_start_problems import container_status, has_ended
@@ -93,7 +94,7 @@ def is_lost(pod: Pod, now: datetime) -> bool:
 
 def runs_sidecar(pod: Pod) -> bool:
     """Whether a pod hasn't ended, and has a container beside the worker. Kubernetes itself ends native sidecars."""
-    return not has_ended(pod) and len((pod.get("spec") or {}).get("containers") or ()) > 1
+    return not has_ended(pod) and len(spec_of(pod).get("containers") or ()) > 1
 
 
 def outlives_failed_worker(pod: Pod) -> bool:
@@ -106,7 +107,7 @@ def outlives_failed_worker(pod: Pod) -> bool:
 
 
 def _is_ended_by_sluice(pod: Pod) -> bool:
-    return (pod.get("spec") or {}).get("activeDeadlineSeconds") == 1
+    return spec_of(pod).get("activeDeadlineSeconds") == 1
 
 
 def _is_done(pod: Pod) -> bool:
@@ -116,8 +117,8 @@ def _is_done(pod: Pod) -> bool:
 
 def count_missing(job: Mapping[str, Any], pods: Iterable[Pod]) -> int:
     """Number of workers of a Kubernetes Job that aren't done, and have no pod."""
-    present = {_index(pod) for pod in pods if (pod.get("status") or {}).get("phase") != "Failed" or _is_done(pod)}
-    for span in filter(None, ((job.get("status") or {}).get("completedIndexes") or "").split(",")):
+    present = {_index(pod) for pod in pods if status_of(pod).get("phase") != "Failed" or _is_done(pod)}
+    for span in filter(None, (status_of(job).get("completedIndexes") or "").split(",")):
         first, _, last = span.partition("-")
         present |= set(map(str, range(int(first), int(last or first) + 1)))
     return max(0, int(job["spec"]["completions"]) - len(present))
@@ -130,7 +131,7 @@ def is_backing_off(pods: Iterable[Pod], now: datetime) -> bool:
 
 def describe_eviction(pods: Iterable[Pod]) -> str | None:
     """A clause on the newest failed pod, if its kubelet has evicted or rejected it, or ended it for another reason."""
-    failures = (pod for pod in pods if (pod.get("status") or {}).get("phase") == "Failed")
+    failures = (pod for pod in pods if status_of(pod).get("phase") == "Failed")
     pod = max(failures, key=lambda p: p["metadata"].get("creationTimestamp") or "", default=None)
     if pod is None or not pod["status"].get("reason") or _is_ended_by_sluice(pod):
         return None
@@ -160,7 +161,7 @@ def advise_on_refusal(refusal: str) -> str:
 
 def lost_pod_status(pod: Pod, now: datetime) -> dict[str, Any]:
     """The status that marks a pod on a lost machine as disrupted, so its Job replaces it and counts no failure."""
-    kept = [c for c in (pod.get("status") or {}).get("conditions") or () if c["type"] != "DisruptionTarget"]
+    kept = [c for c in status_of(pod).get("conditions") or () if c["type"] != "DisruptionTarget"]
     disrupted = {
         "type": "DisruptionTarget",
         "status": "True",
@@ -224,10 +225,10 @@ def worker_state(job: Mapping[str, Any] | None, pods: Sequence[Mapping[str, Any]
     """The state of the workers, from their Kubernetes Job and its pods."""
     if job is None:
         return JobState(exist=False)
-    conditions = (job.get("status") or {}).get("conditions") or ()
+    conditions = status_of(job).get("conditions") or ()
     failed = next((c for c in conditions if c["type"] in ("Failed", "FailureTarget") and c["status"] == "True"), None)
     if failed is None:
-        return JobState(exist=True, suspended=bool((job.get("spec") or {}).get("suspend")))
+        return JobState(exist=True, suspended=bool(spec_of(job).get("suspend")))
     # Prefer the worker's own termination message. Without one, use the Job's condition and the pods' states.
     last = _last_failure(pods, _ignored_codes(job))
     if last is None:
@@ -239,7 +240,7 @@ def worker_state(job: Mapping[str, Any] | None, pods: Sequence[Mapping[str, Any]
 
 def _ignored_codes(job: Mapping[str, Any]) -> Collection[int]:
     """Exit codes that a Kubernetes Job doesn't count as failures. Those of earlier releases counted outages."""
-    rules = ((job.get("spec") or {}).get("podFailurePolicy") or {}).get("rules") or ()
+    rules = (spec_of(job).get("podFailurePolicy") or {}).get("rules") or ()
     ignored = [
         code for rule in rules if rule["action"] == "Ignore" for code in rule.get("onExitCodes", {}).get("values", ())
     ]
@@ -263,7 +264,7 @@ def _explain_failure(pods: Sequence[Mapping[str, Any]], harmless: Collection[int
 
 def _describe_failed_injection(pod: Mapping[str, Any]) -> str | None:
     """A sentence on the first container other than the worker that has exited with an error."""
-    status = pod.get("status") or {}
+    status = status_of(pod)
     containers = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     for container in containers:
         ended = (container.get("state") or {}).get("terminated") or {}

@@ -6,6 +6,7 @@ import copy
 from datetime import timedelta
 from typing import Any
 
+from sluice.api.body import MutableBody
 from sluice.api.certificates import KeysStatus
 from sluice.api.objects import Cluster
 from sluice.engine.cluster.certificates import ClusterCertificates
@@ -16,7 +17,7 @@ from sluice.kafka.tls_handshake import Handshake
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, names, node_files
-from sluice.manifests.metadata import Body, decode_secret, encode_secret_data
+from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.manifests.node import Node
 from sluice.plan.cluster.identity import ClusterIdentity
 from tests.unit.engine.cluster.clusters import POOL, load_objects, make_cluster, make_cluster_body
@@ -58,9 +59,9 @@ class FixedKeyNodes:
         self.world = world
         world.store(make_cluster_body(nodePools=POOLS))
         self.nodes = [Node("demo", "ns", pool, id) for pool in CLUSTER.spec.node_pools or () for id in range(3)]
-        self.runs: dict[int, Body] = {}
+        self.runs: dict[int, MutableBody] = {}
 
-    async def make_files(self) -> dict[int, Body]:
+    async def make_files(self) -> dict[int, MutableBody]:
         """Files that the nodes are to run with, by id."""
         objects = await load_objects(self.world, CLUSTER)
         keys = ClusterCertificates(self.world.context, objects)
@@ -93,7 +94,7 @@ class FixedKeyNodes:
                 return True
         return False
 
-    def start(self, node_id: int, files: Body) -> None:
+    def start(self, node_id: int, files: MutableBody) -> None:
         volumes = [{"name": "tls", "secret": {"secretName": files["metadata"]["name"]}}]
         meta = {"name": f"demo-n-{node_id}", "namespace": "ns", "labels": labels.cluster_labels("demo")}
         self.world.kubernetes.put(files)
@@ -143,7 +144,7 @@ class ReloadingNodes:
         self.view = KeysView()
         self.nodes = [Node("demo", "ns", pool, id) for pool in self.cluster.spec.node_pools or () for id in range(2)]
         self.loaded: dict[int, Files] = {}
-        self.started: dict[int, Body] = {}
+        self.started: dict[int, MutableBody] = {}
         self.deaf: set[int] = set()
         self.keystores: dict[str, KeyPair] = {}
         self.restarts = 0
@@ -226,7 +227,7 @@ class ReloadingNodes:
         accepted = self.accepts(files[truststore], key_pem + cert_pem)
         return Handshake(pki.certificates_in(files[keystore])[0], "" if accepted else "unknown CA")
 
-    def _start(self, node: Node, quorum: Body) -> None:
+    def _start(self, node: Node, quorum: MutableBody) -> None:
         volumes = [
             {"name": "config", "configMap": {"name": "config"}},
             {"name": "tls", "secret": {"secretName": quorum["metadata"]["name"]}},

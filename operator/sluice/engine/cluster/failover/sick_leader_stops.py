@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from sluice.api.body import MutableBody, labels_of
 from sluice.api.failover import Failover, SickLeader, SickLeaderStop
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.eviction_lock import block_evictions
@@ -20,7 +21,6 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body
 from sluice.plan.cluster.evictions import EvictionBudget
 from sluice.plan.cluster.failover import sick_leader_stops
 from sluice.plan.cluster.failover.sick_leader_stops import LeaveSickLeader, StopSickLeader, find_kept_stop
@@ -45,7 +45,7 @@ async def track_stops(context: Context, objects: ClusterObjects) -> None:
     pods = {
         int(pod["metadata"]["labels"][labels.NODE_ID]): pod["metadata"]["uid"]
         for pod in objects.all("Pod")
-        if labels.NODE_ID in (pod["metadata"].get("labels") or {}) and "deletionTimestamp" not in pod["metadata"]
+        if labels.NODE_ID in labels_of(pod) and "deletionTimestamp" not in pod["metadata"]
     }
     stops = sick_leader_stops.track_stops(cluster.status.sick_leader_stops, pods, stopped_node_ids(objects))
     await _store(context, objects, stops)
@@ -78,12 +78,8 @@ async def _start(context: Context, objects: ClusterObjects, kept: SickLeaderStop
         await _store(context, objects, [stop.model_copy(update={"kept_stopped": None}) for stop in stops])
 
 
-def _find_stateful_set(objects: ClusterObjects, node_id: int) -> Body:
-    return next(
-        body
-        for body in objects.all("StatefulSet")
-        if (body["metadata"].get("labels") or {}).get(labels.NODE_ID) == str(node_id)
-    )
+def _find_stateful_set(objects: ClusterObjects, node_id: int) -> MutableBody:
+    return next(body for body in objects.all("StatefulSet") if labels_of(body).get(labels.NODE_ID) == str(node_id))
 
 
 async def _store(context: Context, objects: ClusterObjects, stops: list[SickLeaderStop]) -> None:

@@ -9,6 +9,7 @@ from contextlib import nullcontext
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.body import metadata_of
 from sluice.api.certificates import NOUNS, KeyStatus, Subject
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.objects import ClusterObjects
@@ -78,7 +79,7 @@ class KeySecret:
     @property
     def history(self) -> RotationHistory:
         """The rotation history in the Secret's annotation."""
-        meta = (self._objects.get("Secret", self.name) or {}).get("metadata") or {}
+        meta = metadata_of(self._objects.get("Secret", self.name) or {})
         return RotationHistory.read((meta.get("annotations") or {}).get(labels.ROTATIONS_ANNOTATION))
 
     @property

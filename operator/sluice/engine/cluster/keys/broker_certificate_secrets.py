@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.body import MutableBody, labels_of
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.reconciler import Context
@@ -19,7 +20,7 @@ from sluice.kafka.tls_handshake import Handshake
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, names, node_files, revision
-from sluice.manifests.metadata import Body, decode_secret, encode_secret_data
+from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import files_of
 from sluice.plan.cluster import broker_config
@@ -56,7 +57,7 @@ class WantedFiles:
 class BrokerSecret:
     """The Secret with the keystores and truststores that one broker reloads at runtime."""
 
-    body: Body
+    body: MutableBody
 
     @property
     def id(self) -> int:
@@ -99,7 +100,7 @@ class BrokerSecret:
 
 def read_listener_files(objects: ClusterObjects) -> list[BrokerSecret]:
     """The Secrets with the reloadable keystores of all brokers."""
-    marked = [(body, body["metadata"].get("labels") or {}) for body in objects.all("Secret")]
+    marked = [(body, labels_of(body)) for body in objects.all("Secret")]
     return [BrokerSecret(body) for body, marks in marked if marks.get(labels.PART) == node_files.LISTENERS_PART]
 
 
@@ -308,7 +309,7 @@ class ListenerFiles:
                 return f"listener {listener.lower()} rejects client certificates from the new CA: {shown.failure}"
         return None
 
-    def _list_tls_ports(self, pod: Body) -> dict[str, int]:
+    def _list_tls_ports(self, pod: MutableBody) -> dict[str, int]:
         """The ports of the TLS listeners in the configuration that a pod runs with, by listener."""
         configs = (self._objects.get("ConfigMap", name) for name in files_of(pod))
         properties = "".join(body["data"].get("server.properties", "") for body in configs if body is not None)

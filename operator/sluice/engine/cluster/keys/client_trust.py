@@ -12,12 +12,13 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.base import GROUP
+from sluice.api.body import MutableBody, status_of
 from sluice.api.objects import Cluster, is_paused, key_of, ready_condition
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, decode_secret, metadata
+from sluice.manifests.metadata import decode_secret, metadata
 from sluice.plan.cluster.company_pki import TrustedRoot
 from sluice.plan.text import name_items
 
@@ -71,7 +72,7 @@ async def publish_trust_bundle(objects: ClusterObjects, roots: Mapping[str, Trus
     )
 
 
-def _config_map(objects: ClusterObjects) -> Body | None:
+def _config_map(objects: ClusterObjects) -> MutableBody | None:
     return objects.get("ConfigMap", names.ca_cert_secret(objects.cluster.name))
 
 
@@ -135,7 +136,7 @@ def _find_users_by_secret(
     for user in context.index.of_cluster(cluster.key, "User"):
         if "deletionTimestamp" in user["metadata"]:  # a renamed User's Secret belongs to its successor
             continue
-        secret_name = (user.get("status") or {}).get("secretName")
+        secret_name = status_of(user).get("secretName")
         if secret_name and (with_active or not _follows(user)):
             users[user["metadata"]["namespace"], secret_name] = user
     return users

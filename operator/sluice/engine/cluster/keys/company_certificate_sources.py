@@ -7,13 +7,13 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from datetime import datetime
 
+from sluice.api.body import MutableBody
 from sluice.api.company_pki import CertificateSource, IssuerReference
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.kube.provided_pem import read_chain
 from sluice.manifests import cert_manager, labels, names
-from sluice.manifests.metadata import Body
 from sluice.plan.certificate_checks import CertificateChain, CertificateDefect
 from sluice.plan.cluster.company_pki import NOT_INSTALLED, explain_pending, is_renewal_overdue, sources_of
 
@@ -50,7 +50,7 @@ class CertificateSources:
         self._cluster = objects.cluster
         self._now = now
 
-    async def read(self, source: CertificateSource, name: str, fields: Body) -> SourceContents:
+    async def read(self, source: CertificateSource, name: str, fields: MutableBody) -> SourceContents:
         """Read a source. For an issuer, first ensure the Certificate of this ``name`` with these ``fields``."""
         if source.issuer_ref is not None:
             return await self._read_issued(source, source.issuer_ref, name, fields)
@@ -87,7 +87,7 @@ class CertificateSources:
                     await self._objects.delete(secret)
 
     async def _read_issued(
-        self, source: CertificateSource, issuer: IssuerReference, name: str, fields: Body
+        self, source: CertificateSource, issuer: IssuerReference, name: str, fields: MutableBody
     ) -> SourceContents:
         """Request a certificate from cert-manager, and return what it has issued so far.
 
@@ -115,7 +115,7 @@ class CertificateSources:
             name, await self._chain(source, secret), pending, is_renewal_overdue(certificate, secret, self._now)
         )
 
-    async def _ensure_target_secret(self, name: str) -> Body:
+    async def _ensure_target_secret(self, name: str) -> MutableBody:
         """The Secret that cert-manager is to fill, which goes with the cluster.
 
         Raises:
@@ -131,7 +131,7 @@ class CertificateSources:
         # It was deleted, and cert-manager has created it again.
         return await self._objects.patch(secret, {"metadata": {"ownerReferences": [self._cluster.owner_reference()]}})
 
-    async def _chain(self, source: CertificateSource, secret: Body) -> CertificateChain | CertificateDefect:
+    async def _chain(self, source: CertificateSource, secret: MutableBody) -> CertificateChain | CertificateDefect:
         """Read the private key and the certificate chain from a source's Secrets.
 
         The files are ``tls.key`` and ``tls.crt``, or ``ca.key`` and ``ca.crt``. The source's ``caSecretRef`` can add
@@ -167,18 +167,18 @@ class CertificateSources:
     async def _has_cert_manager(self) -> bool:
         return cert_manager.KIND in await self._kube.served_kinds(cert_manager.API_VERSION)
 
-    async def _secret(self, name: str) -> Body | None:
+    async def _secret(self, name: str) -> MutableBody | None:
         return await self._kube.get("v1", "Secret", self._cluster.namespace, name)
 
-    async def _certificate(self, name: str) -> Body | None:
+    async def _certificate(self, name: str) -> MutableBody | None:
         return await self._kube.get(cert_manager.API_VERSION, cert_manager.KIND, self._cluster.namespace, name)
 
-    async def _requests(self) -> list[Body]:
+    async def _requests(self) -> list[MutableBody]:
         marks = cert_manager.certificate_labels(self._cluster)
         return await self._kube.list(cert_manager.API_VERSION, "CertificateRequest", self._cluster.namespace, marks)
 
 
-def _texts(secret: Body | None) -> dict[str, str]:
+def _texts(secret: MutableBody | None) -> dict[str, str]:
     """Values of a Secret, also those that aren't UTF-8: exports have comments in other encodings around the PEM."""
     data = (secret or {}).get("data") or {}
     return {key: base64.b64decode(value or "").decode(errors="replace") for key, value in data.items()}

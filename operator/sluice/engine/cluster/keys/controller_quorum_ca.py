@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.api.certificates import KeyStatus, Subject
 from sluice.engine.cluster.certificates import running_keys
 from sluice.engine.cluster.keys.authority import (
@@ -25,7 +26,6 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import names, revision
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan import certificates
 from sluice.plan.certificates import ExtraTrust
@@ -139,7 +139,7 @@ class QuorumKeys:
         await self._objects.ensure(self._objects.owned_secret(name, data))
         return pairs
 
-    def present_secrets(self, nodes: Sequence[Node]) -> dict[int, Body]:
+    def present_secrets(self, nodes: Sequence[Node]) -> dict[int, MutableBody]:
         """The TLS Secrets that nodes have now, by id, to keep using while the quorum's CA can't sign.
 
         Raises:

@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 
+from sluice.api.body import MutableBody, labels_of
 from sluice.engine.cluster.certificates import ClusterCertificates
 from sluice.engine.cluster.keys.broker_certificate_secrets import BrokerSecret, ListenerFiles, ShakeHands, WantedFiles
 from sluice.engine.cluster.keys.certificate_reload import files_view
@@ -23,7 +24,6 @@ from sluice.engine.cluster.step_values import KeysView
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, names, node_files, revision
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import has_reloadable_files
 from sluice.plan.cluster.addresses import Addresses
@@ -62,7 +62,7 @@ class KeysAtStart:
 
     async def ensure_tls_secrets(
         self, nodes: Sequence[Node], hosts: Mapping[int, frozenset[str]], kept: Collection[int]
-    ) -> dict[int, Body]:
+    ) -> dict[int, MutableBody]:
         """Build each node's TLS Secret, by id. ``kept``: ids of other nodes, whose certificates stay stored."""
         self._pairs = await self._keys.ensure_nodes(nodes, hosts, kept)
         return {
@@ -114,7 +114,7 @@ def node_keys(context: Context, objects: ClusterObjects, known: ClusterIdentity,
         return KeysAtStart(context, objects, None)
     files = ListenerFiles(context, objects, shake)
     nodes = [*objects.all("StatefulSet"), *objects.all("Pod")]
-    brokers = [body for body in nodes if labels.BROKER in (body["metadata"].get("labels") or {})]
+    brokers = [body for body in nodes if labels.BROKER in labels_of(body)]
     if all(has_reloadable_files(template) for body in brokers for template in revision.templates_of(body)):
         return ReloadedKeys(context, objects, files)
     return KeysAtStart(context, objects, files)

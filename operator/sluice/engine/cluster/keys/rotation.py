@@ -14,6 +14,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
+from sluice.api.body import MutableBody
 from sluice.api.certificates import NOUNS, FirstExpiry, KeysStatus, KeyStatus, Subject
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
@@ -46,7 +47,6 @@ from sluice.kube.errors import KubeError
 from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import with_issuers
 from sluice.manifests import labels, names, node_files
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan import certificates
 from sluice.plan.certificates import KeysInUse
@@ -141,7 +141,7 @@ class ReloadedKeys:
 
     async def ensure_tls_secrets(
         self, nodes: Sequence[Node], _hosts: Mapping[int, frozenset[str]], kept: Collection[int]
-    ) -> dict[int, Body]:
+    ) -> dict[int, MutableBody]:
         """Issue due quorum certificates, and return each node's Secret. Other nodes in ``kept`` keep theirs."""
         if self._quorum.error is not None:
             return self._quorum.present_secrets(nodes)

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from sluice.api.body import spec_of
 from sluice.engine.cluster.objects import ClusterObjects, stopped_node_ids
 from sluice.engine.cluster.step_values import KafkaView, ObservedCluster
 from sluice.engine.runtime.reconciler import Context
@@ -138,7 +139,7 @@ class BrokerCordons:
     def _find_need(self, objects: ClusterObjects, observed: ObservedCluster) -> NeededBrokers:
         topics = []
         for body in self._context.index.of_cluster(objects.cluster.key, "Topic"):
-            replicas = (body.get("spec") or {}).get("replicas")
+            replicas = spec_of(body).get("replicas")
             if isinstance(replicas, int):
                 topics.append((body["metadata"]["name"], replicas))
         spec = objects.cluster.spec

@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Literal
 
+from sluice.api.body import MutableBody
 from sluice.api.cluster import NodeStatus
 from sluice.api.objects import Cluster, Key
 from sluice.api.placement import Rebalance, Transfer
@@ -44,7 +45,6 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, lost_broker_replica_records, names
-from sluice.manifests.metadata import Body
 from sluice.plan.cluster.controllers import LeavingControllers
 from sluice.plan.cluster.volume_limits import group_growing_nodes
 from sluice.plan.kafka_types import Broker, TopicPartition
@@ -531,7 +531,7 @@ class BrokerRemover:
 
     def _observe_all(
         self, known: Sequence[Broker], observed: ObservedReplicas
-    ) -> dict[int, tuple[Body, LeavingBroker]]:
+    ) -> dict[int, tuple[MutableBody, LeavingBroker]]:
         """The StatefulSet and the state of each leaving node that still exists, from the highest id down."""
         departing = {}
         for node, name in sorted(observed.leaving.items(), reverse=True):
@@ -540,13 +540,13 @@ class BrokerRemover:
                 departing[node] = (stateful_set, self._observe(node, name, stateful_set, known, observed))
         return departing
 
-    async def _take_step(self, cluster: Cluster, node: int, stateful_set: Body, step: RemovalStep) -> None:
+    async def _take_step(self, cluster: Cluster, node: int, stateful_set: MutableBody, step: RemovalStep) -> None:
         if step is RemovalStep.STOP and await block_evictions(self._objects):
             return
         await self._carry_out(cluster, node, stateful_set, step)
 
     def _observe(
-        self, broker: int, name: str, stateful_set: Body, known: Sequence[Broker], observed: ObservedReplicas
+        self, broker: int, name: str, stateful_set: MutableBody, known: Sequence[Broker], observed: ObservedReplicas
     ) -> LeavingBroker:
         """Observe whether a broker that is being removed still has replicas, is running and is registered."""
         hosted = [part for topic in observed.topics for part in topic.partitions if broker in part.replicas]
@@ -560,7 +560,7 @@ class BrokerRemover:
             registered=any(other.id == broker for other in known),
         )
 
-    async def _carry_out(self, cluster: Cluster, broker: int, stateful_set: Body, step: RemovalStep) -> None:
+    async def _carry_out(self, cluster: Cluster, broker: int, stateful_set: MutableBody, step: RemovalStep) -> None:
         """Apply one step of a broker's removal: stop it, start it again, unregister it, or delete its StatefulSet."""
         match step:
             case RemovalStep.STOP | RemovalStep.REVIVE:
@@ -586,7 +586,7 @@ class BrokerRemover:
                 )
                 self._context.events.publish(cluster, "Normal", Reason.BROKER_REMOVED, message)
 
-    async def _retire(self, cluster: Cluster, broker: int, stateful_set: Body) -> str:
+    async def _retire(self, cluster: Cluster, broker: int, stateful_set: MutableBody) -> str:
         """Delete a removed broker's volume if that is allowed and safe, or mark it as retired. Returns a message."""
         name = names.volume_claim(stateful_set["metadata"]["name"])
         claim = self._objects.get("PersistentVolumeClaim", name)
@@ -620,7 +620,7 @@ class BrokerRemover:
         )
 
 
-def _has_unchecked_disk(stateful_set: Body, claim: Body) -> bool:
+def _has_unchecked_disk(stateful_set: MutableBody, claim: MutableBody) -> bool:
     """Whether a stopped node may have stray folders. A controller has none, nor has a claim that was never bound."""
     meta = stateful_set["metadata"]
     if labels.BROKER not in meta["labels"] or not claim["spec"].get("volumeName"):

@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import Any
 
+from sluice.api.body import MutableBody
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.node_restart import NodeRestartState
 from sluice.api.objects import Cluster
@@ -23,7 +24,6 @@ from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.manifests import names, node_files, revision
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import revision_of
 from sluice.plan.certificates import why_renew
@@ -196,8 +196,8 @@ class _UpgradeRevisions:
 
     record: UpgradeStatus | None
     target: str
-    targets: Mapping[int, Body]
-    present: Mapping[int, Body]
+    targets: Mapping[int, MutableBody]
+    present: Mapping[int, MutableBody]
     previous: Mapping[int, revision.PreviousRevision]
     assigned: Mapping[int, RevisionAssignment]
 
@@ -212,7 +212,7 @@ class _UpgradeRevisions:
 def view_revisions(
     objects: ClusterObjects,
     nodes: Sequence[Node],
-    targets: Mapping[int, Body],
+    targets: Mapping[int, MutableBody],
     record: UpgradeStatus | None,
     target: str,
     ends: Mapping[str, datetime],
@@ -260,8 +260,13 @@ def view_revisions(
 
 
 def _find_staged_stateful_sets(
-    objects: ClusterObjects, nodes: Sequence[Node], targets: Mapping[int, Body], *, at_once: bool, releases_too: bool
-) -> dict[int, Body]:
+    objects: ClusterObjects,
+    nodes: Sequence[Node],
+    targets: Mapping[int, MutableBody],
+    *,
+    at_once: bool,
+    releases_too: bool,
+) -> dict[int, MutableBody]:
     """The existing StatefulSets, by node id, except those that get their target without an upgrade."""
     present = {}
     for node in nodes:
@@ -278,7 +283,7 @@ def _find_staged_stateful_sets(
 
 
 def _read_previous_revisions(
-    present: Mapping[int, Body], record: UpgradeStatus | None
+    present: Mapping[int, MutableBody], record: UpgradeStatus | None
 ) -> dict[int, revision.PreviousRevision]:
     # Stored rollback revisions end with their upgrade: the next upgrade must roll back to this one's result.
     if record is not None and record.phase is UpgradePhase.COMPLETE:
@@ -291,7 +296,7 @@ def _read_previous_revisions(
 
 
 def _add_revisions(
-    objects: ClusterObjects, node: Node, member: UpgradeNode, body: Body | None, upgrade: _UpgradeRevisions
+    objects: ClusterObjects, node: Node, member: UpgradeNode, body: MutableBody | None, upgrade: _UpgradeRevisions
 ) -> UpgradeNode:
     """Return ``member``, which describes a node's pod, with the node's place in the upgrade added.
 
@@ -336,13 +341,15 @@ def _add_revisions(
     )
 
 
-def _compare_revisions(present: Body, previous: revision.PreviousRevision | None, wanted: Body) -> NodeRevisions:
+def _compare_revisions(
+    present: MutableBody, previous: revision.PreviousRevision | None, wanted: MutableBody
+) -> NodeRevisions:
     """Compare a node's ``present`` StatefulSet, and its ``previous`` revision if there is one, with the ``wanted`` one.
 
     Each comparison has two results: whether they are equal, and whether they are equal apart from the Sluice release.
     """
 
-    def compare(body: Body) -> tuple[bool, bool]:
+    def compare(body: MutableBody) -> tuple[bool, bool]:
         same = revision.has_same_design(body, wanted)
         return same, same or revision.only_release_differs(body, wanted)
 
@@ -355,11 +362,11 @@ def _compare_revisions(present: Body, previous: revision.PreviousRevision | None
 def _build(
     objects: ClusterObjects,
     assignment: RevisionAssignment,
-    wanted: Body,
-    present: Body,
+    wanted: MutableBody,
+    present: MutableBody,
     previous: revision.PreviousRevision | None,
     now: datetime,
-) -> Body:
+) -> MutableBody:
     """Build the StatefulSet that a node must have now, according to its ``assignment`` in the upgrade.
 
     That is the ``wanted`` revision, the ``previous`` one for a rollback, or else the ``present`` one, which the node
@@ -407,7 +414,7 @@ def _why_target(body: Mapping[str, Any] | None, target: Mapping[str, Any] | None
     return why_stale(body["spec"]["template"], target)
 
 
-def _is_unrequested(objects: ClusterObjects, node: Node, target: Body | None) -> bool:
+def _is_unrequested(objects: ClusterObjects, node: Node, target: MutableBody | None) -> bool:
     """Whether a node lacks only another release of Sluice, so that its restart can wait for a maintenance window."""
     present = objects.get("StatefulSet", node.name)
     if present is None or target is None or revision.has_same_design(present, target):
@@ -431,7 +438,9 @@ def _still_runs(objects: ClusterObjects, node: Node, previous: revision.Previous
     )
 
 
-def find_reusable_secrets(objects: ClusterObjects, wanted: Body, present: Body, now: datetime) -> frozenset[str]:
+def find_reusable_secrets(
+    objects: ClusterObjects, wanted: MutableBody, present: MutableBody, now: datetime
+) -> frozenset[str]:
     """TLS Secrets of a node's present and previous template that differ from ``wanted`` only in host names.
 
     The node keeps them until it is upgraded: with its previous addresses it needs its previous names, and renewing its

@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from functools import cache
 from typing import Any, Final
 
+from sluice.api.body import MutableBody
 from sluice.api.containers import OWN_CONTAINER
 from sluice.api.node_restart import NodeRestartState
 from sluice.concurrent_tasks import iterate_cooperatively
@@ -17,7 +18,6 @@ from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.step_values import ObservedCluster
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests import names, revision
-from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.pods import container_of
 from sluice.manifests.statefulset import files_of, revision_of
@@ -46,7 +46,7 @@ _TRIAL: Final = timedelta(seconds=30)
 def node_states(
     objects: ClusterObjects,
     nodes: Sequence[Node],
-    desired: Mapping[int, Body],
+    desired: Mapping[int, MutableBody],
     ends: Mapping[str, datetime],
     now: datetime,
 ) -> list[NodeState]:
@@ -58,7 +58,7 @@ def node_states(
 
 
 def _observe_node(
-    objects: ClusterObjects, node: Node, wanted: Body | None, certificate_end: datetime | None, now: datetime
+    objects: ClusterObjects, node: Node, wanted: MutableBody | None, certificate_end: datetime | None, now: datetime
 ) -> NodeState:
     """Describe a node's health, what is wrong with it (``trouble``), and why it has to restart (``why_stale``).
 
@@ -110,12 +110,12 @@ def _observe_node(
     )
 
 
-def _template_of(stateful_set: Body | None) -> Body | None:
-    template: Body | None = (stateful_set or {}).get("spec", {}).get("template")
+def _template_of(stateful_set: MutableBody | None) -> MutableBody | None:
+    template: MutableBody | None = (stateful_set or {}).get("spec", {}).get("template")
     return template
 
 
-def _is_marked_as_restarting(stateful_set: Body | None) -> bool:
+def _is_marked_as_restarting(stateful_set: MutableBody | None) -> bool:
     return stateful_set is not None and revision.is_restarting(stateful_set)
 
 

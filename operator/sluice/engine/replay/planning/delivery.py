@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from sluice.api.base import ClusterReference
+from sluice.api.body import status_of
 from sluice.api.choices import Partitioner
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import Mode
@@ -38,7 +39,7 @@ def find_declared_delivery(context: Context, job: ReplayJob) -> DeclaredDelivery
 
 def _has_grown(topic: Mapping[str, Any]) -> bool:
     """Whether partitions were added. Of a topic that Sluice didn't create, only the confirmation of that shows it."""
-    status = topic.get("status") or {}
+    status = status_of(topic)
     if "initialPartitions" in status:
         return bool(status["initialPartitions"] != status.get("partitions"))
     return "allowPartitions" in topic["spec"]

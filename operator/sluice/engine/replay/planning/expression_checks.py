@@ -8,8 +8,9 @@ from contextlib import suppress
 
 from pydantic import ValidationError
 
+from sluice.api.body import Body
 from sluice.api.choices import SchemaFormat
-from sluice.api.objects import Body, Cluster, ReplayJob
+from sluice.api.objects import Cluster, ReplayJob
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.cel.schema_check import is_plain_json

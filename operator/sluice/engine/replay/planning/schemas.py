@@ -12,8 +12,9 @@ from typing import Final
 from pydantic import ValidationError
 
 from sluice.api.base import ClusterReference, problems
+from sluice.api.body import Body, status_of
 from sluice.api.choices import Framing, SchemaFormat, VersionConversion
-from sluice.api.objects import Body, Cluster, ReplayJob, key_of
+from sluice.api.objects import Cluster, ReplayJob, key_of
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan, TopicPlan
@@ -146,7 +147,7 @@ def _find_declared_text(context: Context, job: ReplayJob, reference: ClusterRefe
 
 def _require_accepted(topic: _TopicWithSchema) -> None:
     """Wait while a Topic has another definition than the accepted one. It may be refused, so none is written in it."""
-    accepted = ((topic.body.get("status") or {}).get("schema") or {}).get("hash")
+    accepted = (status_of(topic.body).get("schema") or {}).get("hash")
     if topic.body["spec"]["schema"].get("definition") and accepted not in (None, hash_text(topic.schema.text)):
         why = f"{key_of(topic.body)} hasn't accepted its spec.schema.definition: see its condition SchemaReady"
         raise WaitingError(Reason.PROGRESSING, why)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from difflib import get_close_matches
 from typing import Final
 
-from sluice.api.objects import Body, ReplayJob, cluster_key, key_of
+from sluice.api.body import Body
+from sluice.api.objects import ReplayJob, cluster_key, key_of
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.ownership import find_owners
 

@@ -31,6 +31,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+from sluice.api.body import labels_of
 from sluice.manifests import labels
 from sluice.plan.cluster.failover.termination_message import last_termination
 from sluice.plan.cluster.kafka_container_status import kafka_status
@@ -70,7 +71,7 @@ def find_dead_node(pod: Mapping[str, Any], known: Container[str], now: datetime)
     Args:
         known: ids of containers whose fencing request has been sent, or is being sent.
     """
-    node = (pod["metadata"].get("labels") or {}).get(labels.NODE_ID, "")
+    node = labels_of(pod).get(labels.NODE_ID, "")
     if not node.isdecimal():
         return NoFencing("it is neither a broker nor a controller")
     ended = _terminated_state(pod)

@@ -8,17 +8,17 @@ every record, and a majority of the controllers must work without it.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum
-from typing import Any, Final
+from typing import Final
 
+from sluice.api.body import Body, labels_of, spec_of, status_of
 from sluice.api.failover import LostVolume
 from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState, PartitionState
 from sluice.plan.text import format_count, join_some
 
-Body = Mapping[str, Any]
 Label = tuple[str, str]
 
 _OUT_OF_SERVICE: Final = "node.kubernetes.io/out-of-service"
@@ -64,7 +64,7 @@ def plan_pod_removal(pod: Body, machine: Body | None, now: datetime) -> PodRemov
 
 def volume_machine_labels(volume: Body) -> frozenset[Label]:
     """Node labels that pin a local PersistentVolume to its machines; empty if other machines may reach it."""
-    required = ((volume.get("spec") or {}).get("nodeAffinity") or {}).get("required") or {}
+    required = (spec_of(volume).get("nodeAffinity") or {}).get("required") or {}
     home_labels: set[Label] = set()
     for term in required.get("nodeSelectorTerms") or ():  # terms are ORed
         names = [
@@ -86,7 +86,7 @@ def describe_lost_machines(on: Collection[Label], machines: Iterable[Body]) -> s
         on: labels of the volume's machines, from `volume_machine_labels`.
         machines: Node objects, at least those that have one of the labels.
     """
-    present = [host for host in machines if not (host["metadata"].get("labels") or {}).items().isdisjoint(on)]
+    present = [host for host in machines if not labels_of(host).items().isdisjoint(on)]
     if not on or any(is_machine_ready(host) or not _has_taint(host, _OUT_OF_SERVICE) for host in present):
         return None
     names = ", ".join(sorted({value for _, value in on}))
@@ -95,17 +95,17 @@ def describe_lost_machines(on: Collection[Label], machines: Iterable[Body]) -> s
 
 def takes_pods(machine: Body) -> bool:
     """Whether a Kubernetes Node is ready and not cordoned."""
-    return is_machine_ready(machine) and not (machine.get("spec") or {}).get("unschedulable")
+    return is_machine_ready(machine) and not spec_of(machine).get("unschedulable")
 
 
 def is_machine_ready(machine: Body) -> bool:
     """Whether a Kubernetes Node has the condition Ready."""
-    conditions = (machine.get("status") or {}).get("conditions") or ()
+    conditions = status_of(machine).get("conditions") or ()
     return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
 def _has_taint(machine: Body, key: str) -> bool:
-    return any(taint["key"] == key for taint in (machine.get("spec") or {}).get("taints") or ())
+    return any(taint["key"] == key for taint in spec_of(machine).get("taints") or ())
 
 
 @dataclass(frozen=True)

@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, cast
 
+from sluice.api.body import Body, spec_of
 from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.cluster_status import MessagingClusterStatus, NodeStatus
 from sluice.api.node_requests import DRAIN_ANNOTATION, parse_drain
 from sluice.api.node_restart import RESTART_ANNOTATION, NodeRestartState, parse_restart
-from sluice.api.objects import Body, known_status
+from sluice.api.objects import known_status
 from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, parse_stray_deletion
 from sluice.plan.admission_verdict import AdmissionVerdict
 from sluice.plan.replicas.drains import list_annotated_brokers
@@ -33,7 +34,7 @@ def review_node_requests(body: Body, old: Body | None) -> AdmissionVerdict:
     ]
     if not changed:
         return AdmissionVerdict([], [])
-    if (body.get("spec") or {}).get("external") is not None:
+    if spec_of(body).get("external") is not None:
         why = "can't be set on an external cluster, because Sluice doesn't run its nodes"
         return AdmissionVerdict([f"the annotation {name} {why}" for name in changed], [])
     status = cast("MessagingClusterStatus", known_status(MESSAGING_CLUSTER, old or {}))
@@ -116,7 +117,7 @@ def _list_drain_refusals(
 
 
 def _list_pools(old: Body | None) -> Sequence[Mapping[str, Any]]:
-    return ((old or {}).get("spec") or {}).get("nodePools") or ()
+    return spec_of(old or {}).get("nodePools") or ()
 
 
 def _explain_unknown(annotation: str, id_: int, nodes: Sequence[NodeStatus]) -> str:

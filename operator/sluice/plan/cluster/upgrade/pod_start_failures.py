@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import Any, Final
 
+from sluice.api.body import status_of
 from sluice.api.containers import OWN_PREFIX, OWN_VOLUMES
 from sluice.plan.cluster.failover.termination_message import termination_message
 from sluice.plan.cluster.kafka_container_status import is_serving, kafka_status, pod_condition
@@ -50,7 +51,7 @@ def find_obstacle(pod: Mapping[str, Any] | None, delay: str | None) -> Obstacle 
         return Obstacle.POD
     if is_serving(pod):
         return None
-    status = pod.get("status") or {}
+    status = status_of(pod)
     container = kafka_status(pod)
     # The kubelet of a lost machine doesn't report, so the container stays ready while the pod isn't.
     if container.get("ready") or pod_condition(pod, "DisruptionTarget").get("status") == "True":
@@ -69,7 +70,7 @@ def _find_start_obstacle(pod: Mapping[str, Any], *, late: bool) -> Obstacle | No
 
     A crash loop is an obstacle only in an init container. If Kafka itself crashes, it did get to run.
     """
-    init_containers = (pod.get("status") or {}).get("initContainerStatuses") or ()
+    init_containers = status_of(pod).get("initContainerStatuses") or ()
     reasons = {_waiting_reason(entry) for entry in init_containers} | (
         {_waiting_reason(kafka_status(pod))} - {"CrashLoopBackOff"}
     )

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from sluice.api.objects import Body
+from sluice.api.body import Body
 from sluice.api.user import USER_NAME
 from sluice.plan.importing.conversion import Conversion, imported_manifest, object_names
 from sluice.plan.importing.from_strimzi import QUOTAS

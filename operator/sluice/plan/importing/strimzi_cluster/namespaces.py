@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Final
 
-from sluice.api.objects import Body
+from sluice.api.body import Body
 from sluice.plan.importing.strimzi_cluster.report import FieldOutcome, FieldReport
 from sluice.plan.importing.strimzi_fields import StrimziFields
 from sluice.plan.importing.strimzi_objects import get_part, name_object

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION
-from sluice.api.objects import Body
+from sluice.api.body import Body
 from sluice.manifests import labels
 from sluice.manifests.names import clients_ca_secret
 from sluice.plan.importing.conversion import Conversion, object_names

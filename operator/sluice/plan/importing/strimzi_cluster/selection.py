@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from sluice.api.objects import Body
+from sluice.api.body import Body
 from sluice.plan.importing.conversion import Conversion
 from sluice.plan.importing.strimzi_fields import UnconvertibleError
 from sluice.plan.importing.strimzi_objects import (

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from sluice.api.body import Body, spec_of
 from sluice.api.choices import SchemaFormat
-from sluice.api.objects import Body
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import Migration
 from sluice.cel.schema_check import (
@@ -54,7 +54,7 @@ def has_expressions(spec: ReplayJobSpec) -> bool:
 
 def add_dead_letter_topic(spec: ReplayJobSpec, group: Body | None) -> ReplayJobSpec:
     """A Redrive of a ConsumerGroup's dead letters, with the topic that the group names now as its source."""
-    topic = (((group or {}).get("spec") or {}).get("deadLetters") or {}).get("topic")
+    topic = (spec_of(group or {}).get("deadLetters") or {}).get("topic")
     return spec.model_copy(update={"source_": spec.source.model_copy(update={"topic_": topic})})
 
 
