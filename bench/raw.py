@@ -18,7 +18,7 @@ _IN_FLIGHT: Final = 5
 
 async def connect_to_broker(to: str | ConnectionSettings) -> Connection:
     """A connection to the only broker; in plain text if only its address is given."""
-    settings = ConnectionSettings((to,)) if isinstance(to, str) else to
+    settings = ConnectionSettings(bootstrap_servers=(to,)) if isinstance(to, str) else to
     host, _, port = settings.bootstrap_servers[0].rpartition(":")
     return await Connection.open(host, int(port), lambda: settings)
 

@@ -293,7 +293,18 @@ def test_a_list_of_ten_thousand_topics_updates_in_place_and_an_outage_is_marked(
             raise BrowseError("the brokers don't answer")
         first = kafka_has["offsets"]
         return TopicListing(
-            tuple(TopicRow(f"orders-{n:05}", None, False, True, 6, 3, first + n) for n in range(10_000))
+            tuple(
+                TopicRow(
+                    name=f"orders-{n:05}",
+                    object=None,
+                    internal=False,
+                    in_kafka=True,
+                    partitions=6,
+                    replicas=3,
+                    offsets=first + n,
+                )
+                for n in range(10_000)
+            )
         )
 
     space.apply(objects.user(f"dashboard-{space.namespace[-4:]}", solo.reference, acls=[]))  # names the cluster

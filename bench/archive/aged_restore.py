@@ -86,13 +86,38 @@ async def _measure_replay(servers: ArchiveServers, history: QuietHistory) -> Pro
     async with servers.make_topics(*shape) as sources, servers.make_topics(*shape) as targets:
         await _fill_kafka(servers, sources, history)
         pairs, name = list(zip(sources, targets, strict=True)), f"replay-{uuid.uuid4().hex[:8]}"
-        routes = tuple(TopicRoute(old.name, old.id, new.name, new.id, old.name, MAX_BATCH) for old, new in pairs)
-        slices = tuple(Slice(topic, number, 0, end, 0) for topic, count in enumerate(shape) for number in range(count))
+        routes = tuple(
+            TopicRoute(
+                source=old.name,
+                source_id=old.id,
+                target=new.name,
+                target_id=new.id,
+                positions=old.name,
+                max_batch_bytes=MAX_BATCH,
+            )
+            for old, new in pairs
+        )
+        slices = tuple(
+            Slice(topic=topic, partition=number, start=0, end=end, shard=0)
+            for topic, count in enumerate(shape)
+            for number in range(count)
+        )
         async with servers.connect() as admin:
             await commit_positions(admin, name, {TopicPartition(sources[s.topic].name, s.partition): 0 for s in slices})
         access = servers.plain.access
         with start_replay_worker(
-            write_replay_files(servers, Assignment(name, access, access, name, name, routes, slices))
+            write_replay_files(
+                servers,
+                Assignment(
+                    name=name,
+                    source=access,
+                    target=access,
+                    group=name,
+                    transactional_id_prefix=name,
+                    routes=routes,
+                    slices=slices,
+                ),
+            )
         ) as worker:
             cost = await worker.finish()
         require_count("the replay", sum([await count_records(servers, topic) for topic in targets]), len(slices) * end)

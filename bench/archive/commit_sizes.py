@@ -51,7 +51,15 @@ def _make_commit(partitions: int, groups: int, *, is_busy: bool) -> ArchiveCommi
         starts = [chance.randrange(end) for end in ends]
         sizes = [chance.randrange(10**9) for _ in ends]
         topics.append(
-            TopicAtPoint(topic_id, f"shop.topic-{number}", 3, {"retention.ms": "604800000"}, starts, ends, sizes)
+            TopicAtPoint(
+                topic_id=topic_id,
+                name=f"shop.topic-{number}",
+                replicas=3,
+                config={"retention.ms": "604800000"},
+                starts=starts,
+                ends=ends,
+                sizes=sizes,
+            )
         )
         for partition, end in enumerate(ends):
             place = PartitionId(topic_id, partition)
@@ -68,5 +76,16 @@ def _make_commit(partitions: int, groups: int, *, is_busy: bool) -> ArchiveCommi
                 chunks.append(Chunk(place, end - records, end, records, *times, 3, key, pack, at, size))
                 at += size
     names = {topic.topic_id: topic.name for topic in topics}
-    point = RestorePoint(_NOW_MS, topics, offsets)
-    return ArchiveCommit(1, "", "writer", _NOW_MS, 1, "kafka", names, positions, chunks=chunks, point=point)
+    point = RestorePoint(time_ms=_NOW_MS, topics=topics, groups=offsets)
+    return ArchiveCommit(
+        number=1,
+        previous="",
+        writer="writer",
+        time_ms=_NOW_MS,
+        timeline=1,
+        kafka_id="kafka",
+        names=names,
+        positions=positions,
+        chunks=chunks,
+        point=point,
+    )

@@ -58,7 +58,9 @@ class _RealBucket:
         s3 = self.s3
         login = (s3.access_key, s3.secret_key) if may_delete else (s3.writer_access_key, s3.writer_secret_key)
         keys = dict(zip(("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"), login, strict=True))
-        return open_store(BucketAddress(f"s3://{self.name}/main", s3.endpoint, s3.region, keys), lock)
+        return open_store(
+            BucketAddress(url=f"s3://{self.name}/main", endpoint=s3.endpoint, region=s3.region, credentials=keys), lock
+        )
 
     def measure(self) -> dict[str, int]:
         """The bytes of all objects, by folder."""

@@ -330,7 +330,10 @@ async def measure_expiry(part: str, servers: ArchiveServers, scale: float) -> Ex
     )
     with _make_locked_bucket(part, servers, folder) as (s3, bucket):
         keys = {"AWS_ACCESS_KEY_ID": s3.access_key, "AWS_SECRET_ACCESS_KEY": s3.secret_key}
-        address, began = BucketAddress(f"s3://{bucket}/main", s3.endpoint, s3.region, keys), time.monotonic()
+        address, began = (
+            BucketAddress(url=f"s3://{bucket}/main", endpoint=s3.endpoint, region=s3.region, credentials=keys),
+            time.monotonic(),
+        )
         month = await FilledMonth.create(address, servers.kafka_id, result.commits)
         result.objects, result.seconds["filling"] = month.objects, round(time.monotonic() - began, 1)
         with control_plane.start(folder / "control-plane") as running:

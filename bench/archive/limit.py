@@ -101,7 +101,9 @@ def main(bootstrap: str, folder: str, url: str, endpoint: str, topic_id: str, *e
     """Fetch and upload the topic that the arguments specify."""
     gc.freeze()
     ca, certificate, key = ((Path(folder) / name).read_text() for name in ("ca.crt", "user.crt", "user.key"))
-    settings = ConnectionSettings((bootstrap,), tls=True, ca_pem=ca, cert_pem=certificate, key_pem=key)
+    settings = ConnectionSettings(
+        bootstrap_servers=(bootstrap,), tls=True, ca_pem=ca, cert_pem=certificate, key_pem=key
+    )
     store = open_store(BucketAddress.from_folder(url, Path(folder) / "bucket", endpoint=endpoint))
     print(asyncio.run(upload_all(settings, topic_id, list(map(int, ends)), store)), time.monotonic())
 

@@ -96,7 +96,7 @@ async def _write_archive(repository: ArchiveRepository, log: RandomUpdates, kafk
     day = format_key_day(log.time_ms)
     names = {_PLACE.topic_id: _TOPIC}
     ((key_id, key),) = (await repository.keyrings.ensure(names, [day])).items()
-    head = ArchiveCommit(0, "", "generator", 0, 1, _KAFKA_ID)
+    head = ArchiveCommit(number=0, previous="", writer="generator", time_ms=0, timeline=1, kafka_id=_KAFKA_ID)
     pack = None
     archived_bytes = 0
     for commit_first in range(0, log.end, _COMMIT_RECORDS):
@@ -118,13 +118,25 @@ async def _write_archive(repository: ArchiveRepository, log: RandomUpdates, kafk
             )
         archived_bytes += pack.size
         topic = TopicAtPoint(
-            _PLACE.topic_id, _TOPIC, 1, {"cleanup.policy": "compact"}, [0], [commit_end], [kafka_bytes]
+            topic_id=_PLACE.topic_id,
+            name=_TOPIC,
+            replicas=1,
+            config={"cleanup.policy": "compact"},
+            starts=[0],
+            ends=[commit_end],
+            sizes=[kafka_bytes],
         )
         commit = ArchiveCommit(
-            *(head.number + 1, head.digest, "generator", log.time_ms, 1, _KAFKA_ID, names),
+            number=head.number + 1,
+            previous=head.digest,
+            writer="generator",
+            time_ms=log.time_ms,
+            timeline=1,
+            kafka_id=_KAFKA_ID,
+            names=names,
             positions={_PLACE: ArchivePosition(commit_end, 0, caught_up_ms=log.time_ms)},
             chunks=await pack.upload(repository.store),
-            point=RestorePoint(log.time_ms, [topic], {}),
+            point=RestorePoint(time_ms=log.time_ms, topics=[topic], groups={}),
             point_commit=head.number + 1,
         )
         head = await repository.catalog.commit_chain.append(commit)

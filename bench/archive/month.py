@@ -142,13 +142,22 @@ class FilledMonth:
         if chunks:
             self._end += 1
             self._times.append(time_ms)
-        bounds = [start] * PARTITIONS, [self._end] * PARTITIONS
-        topics = [TopicAtPoint(topic_id, name, 1, {}, *bounds) for topic_id, name in self._names.items()]
+        starts, ends = [start] * PARTITIONS, [self._end] * PARTITIONS
+        topics = [
+            TopicAtPoint(topic_id=topic_id, name=name, replicas=1, config={}, starts=starts, ends=ends)
+            for topic_id, name in self._names.items()
+        ]
         commit = ArchiveCommit(
-            *(number, self._head.digest if self._head else "", "generator", time_ms, 1, self._kafka_id, self._names),
+            number=number,
+            previous=self._head.digest if self._head else "",
+            writer="generator",
+            time_ms=time_ms,
+            timeline=1,
+            kafka_id=self._kafka_id,
+            names=self._names,
             positions=dict.fromkeys(self._places, ArchivePosition(self._end, 0, caught_up_ms=time_ms)),
             chunks=chunks,
-            point=RestorePoint(time_ms, topics, {}),
+            point=RestorePoint(time_ms=time_ms, topics=topics, groups={}),
             point_commit=number,
         )
         data = self.repository.catalog.commit_chain.objects.seal(commit_name(number), encode_commit(commit))

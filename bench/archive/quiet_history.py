@@ -58,7 +58,7 @@ class QuietHistory:
         self.places = [PartitionId(topic, number) for topic in self.names for number in range(PARTITIONS_OF_A_TOPIC)]
         self.batches: list[bytes] = []
         self._time_ms = read_clock_ms() - commits * COMMIT_MS
-        self._head = ArchiveCommit(0, "", "generator", 0, 1, KAFKA_ID)
+        self._head = ArchiveCommit(number=0, previous="", writer="generator", time_ms=0, timeline=1, kafka_id=KAFKA_ID)
         self._keys: dict[str, tuple[KeyId, bytes]] = {}
         self._day = ""
         self._pack: PackBuilder | None = None
@@ -96,10 +96,20 @@ class QuietHistory:
         end = len(self.batches) * RECORDS
         number = self._head.number + 1
         commit = ArchiveCommit(
-            *(number, self._head.digest, "generator", self._time_ms, 1, KAFKA_ID, self.names),
+            number=number,
+            previous=self._head.digest,
+            writer="generator",
+            time_ms=self._time_ms,
+            timeline=1,
+            kafka_id=KAFKA_ID,
+            names=self.names,
             positions=dict.fromkeys(self.places, ArchivePosition(end, 0, caught_up_ms=self._time_ms)),
             chunks=chunks,
-            point=RestorePoint(self._time_ms, self._describe(end), {"reader": dict.fromkeys(self.places, end // 2)}),
+            point=RestorePoint(
+                time_ms=self._time_ms,
+                topics=self._describe(end),
+                groups={"reader": dict.fromkeys(self.places, end // 2)},
+            ),
             point_commit=number,
         )
         self._head = await self._repository.catalog.commit_chain.append(commit)
@@ -109,7 +119,10 @@ class QuietHistory:
         starts = [0] * PARTITIONS_OF_A_TOPIC
         ends = [end] * PARTITIONS_OF_A_TOPIC
         sizes = [self._bytes_in_kafka] * PARTITIONS_OF_A_TOPIC if self.is_compacted and self._bytes_in_kafka else []
-        return [TopicAtPoint(id_, name, 1, config, starts, ends, sizes) for id_, name in self.names.items()]
+        return [
+            TopicAtPoint(topic_id=id_, name=name, replicas=1, config=config, starts=starts, ends=ends, sizes=sizes)
+            for id_, name in self.names.items()
+        ]
 
     async def _upload(self, wanted: Mapping[PartitionId, range], *, base: bool) -> list[Chunk]:
         """Store batches by their numbers. A base begins at offset 0, even if compaction has removed the first ones."""

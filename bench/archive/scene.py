@@ -114,7 +114,9 @@ class ArchiveServers:
     def locate(self, bucket: str, endpoint: str | None = None) -> BucketAddress:
         """The place of an archive in a bucket, with credentials that can't delete."""
         keys = {"AWS_ACCESS_KEY_ID": self.s3.writer_access_key, "AWS_SECRET_ACCESS_KEY": self.s3.writer_secret_key}
-        return BucketAddress(f"s3://{bucket}/main", endpoint or self.s3.endpoint, self.s3.region, keys)
+        return BucketAddress(
+            url=f"s3://{bucket}/main", endpoint=endpoint or self.s3.endpoint, region=self.s3.region, credentials=keys
+        )
 
     def make_pod_folder(self, bucket: BucketAddress | None = None) -> Path:
         """A new folder with Kafka's credentials, and in ``bucket/`` with a bucket's."""
@@ -244,14 +246,29 @@ class BenchRestore:
         routes, slices, bookmarks = [], [], []
         for number, topic in enumerate(point.topics):
             target = targets[topic.topic_id]
-            routes.append(TopicRoute(topic.name, topic.topic_id, target.name, target.id, target.name, MAX_BATCH))
+            routes.append(
+                TopicRoute(
+                    source=topic.name,
+                    source_id=topic.topic_id,
+                    target=target.name,
+                    target_id=target.id,
+                    positions=target.name,
+                    max_batch_bytes=MAX_BATCH,
+                )
+            )
             for partition, (start, end) in enumerate(zip(topic.starts, topic.ends, strict=True)):
                 place = PartitionId(topic.topic_id, partition)
-                slices.append(Slice(number, partition, start, end, 0))
+                slices.append(Slice(topic=number, partition=partition, start=start, end=end, shard=0))
                 bookmarks.append(choose_bookmarks({start, *(of[place] for of in point.groups.values() if place in of)}))
         name, access = f"restore-{uuid.uuid4().hex[:8]}", servers.tls.access
         assignment = Assignment(
-            *(name, access, access, name, name, tuple(routes), tuple(slices)),
+            name=name,
+            source=access,
+            target=access,
+            group=name,
+            transactional_id_prefix=name,
+            routes=tuple(routes),
+            slices=tuple(slices),
             limits=limits or RESTORE_LIMITS,
             skip_expired=True,
             archive=ArchiveReading(archive.repository.identity.archive_id, commits=(commit.number,) * len(routes)),

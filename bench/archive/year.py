@@ -107,14 +107,23 @@ class GeneratedYear:
             like._replace(place=place, key=KeyId(place.topic_id, day), at=index * like.size)
             for index, place in enumerate(self._places[PARTITIONS:], PARTITIONS)
         ]
-        bounds = [0] * PARTITIONS, [end] * PARTITIONS
-        topics = [TopicAtPoint(topic_id, name, 3, {}, *bounds) for topic_id, name in self.names.items()]
+        starts, ends = [0] * PARTITIONS, [end] * PARTITIONS
+        topics = [
+            TopicAtPoint(topic_id=topic_id, name=name, replicas=3, config={}, starts=starts, ends=ends)
+            for topic_id, name in self.names.items()
+        ]
         groups = {name: {PartitionId(t, n): first for n in range(PARTITIONS)} for t, name in self.names.items()}
         commit = ArchiveCommit(
-            *(number, previous, "generator", now, 1, _KAFKA_ID, self.names),
+            number=number,
+            previous=previous,
+            writer="generator",
+            time_ms=now,
+            timeline=1,
+            kafka_id=_KAFKA_ID,
+            names=self.names,
             positions=dict.fromkeys(self._places, ArchivePosition(end, 0, caught_up_ms=now)),
             chunks=chunks,
-            point=RestorePoint(now, topics, groups),
+            point=RestorePoint(time_ms=now, topics=topics, groups=groups),
             point_commit=number,
         )
         self._made.add(commit_name(number))
@@ -131,7 +140,15 @@ class GeneratedYear:
             for topic_id, name in self.names.items()
         }
         partitions = dict.fromkeys(self._places, PartitionSummary(run.end, 0, -1, (run,)))
-        summary = CommitSummary(last, _make_digest(before), _make_digest(last), last_ms, first_ms, topics, partitions)
+        summary = CommitSummary(
+            last=last,
+            previous=_make_digest(before),
+            digest=_make_digest(last),
+            latest_ms=last_ms,
+            point_ms=first_ms,
+            topics=topics,
+            partitions=partitions,
+        )
         await self._objects.create(summary_name(level, last), encode_summary(summary))
 
 

@@ -125,7 +125,12 @@ async def _announce_read(name: str) -> None:
 
 async def _measure(task: PlanningTask) -> PlanningCost:
     before = _announce_read if task.announces_reads else partial(asyncio.sleep, task.added_latency_s)
-    store = WatchedStore(open_store(BucketAddress(task.url, task.endpoint, task.region, task.credentials)), before)
+    store = WatchedStore(
+        open_store(
+            BucketAddress(url=task.url, endpoint=task.endpoint, region=task.region, credentials=task.credentials)
+        ),
+        before,
+    )
     return PlanningCost(*await _plan_hour(store, task.since_ms, task.first_offset), store.requests)
 
 

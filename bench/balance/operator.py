@@ -38,7 +38,7 @@ async def _shake_no_hands(*_: Any) -> Handshake:
 
 
 async def _connect_to_loopback(_clients: KafkaClients, _cluster: Cluster) -> ConnectionSettings:
-    return ConnectionSettings(tuple(sys.argv[1].split(",")))
+    return ConnectionSettings(bootstrap_servers=tuple(sys.argv[1].split(",")))
 
 
 if __name__ == "__main__":

@@ -80,7 +80,9 @@ def make_cluster(shape: ClusterShape, partitions: int) -> tuple[ObservedReplicas
                 replicas = tuple(draw.choice(brokers[rack::spread]) for rack in draw.sample(range(spread), 3))
             else:
                 replicas = tuple(draw.sample(brokers, 3))
-            described.append(PartitionDescription(number, replicas[0], 0, replicas, replicas))
+            described.append(
+                PartitionDescription(id=number, leader=replicas[0], leader_epoch=0, replicas=replicas, isr=replicas)
+            )
             own = rate * draw.lognormvariate(0, 0.5)
             sizes[name, number] = int(own * retention * draw.uniform(0.5, 1))
             traffic[TopicPartition(name, number)] = 0.0 if idle else own
@@ -91,8 +93,14 @@ def make_cluster(shape: ClusterShape, partitions: int) -> tuple[ObservedReplicas
             stored.update(dict.fromkeys(partition.replicas, sizes[topic.name, partition.id]))
     everyone, capacity = frozenset(range(BROKERS)), max(stored.values()) * 100 // 70
     left = {broker: capacity * LIMIT_PERCENT // 100 - stored[broker] for broker in everyone}
-    disks = DiskSizes(left, dict.fromkeys(everyone, capacity), sizes)
-    return ObservedReplicas(topics, {}, {}, {}, PlacementBrokers(everyone, everyone, racks, disks=disks)), traffic
+    disks = DiskSizes(left=left, capacity=dict.fromkeys(everyone, capacity), sizes=sizes)
+    return ObservedReplicas(
+        topics=topics,
+        moving={},
+        lists={},
+        rates={},
+        brokers=PlacementBrokers(staying=everyone, serving=everyone, racks=racks, disks=disks),
+    ), traffic
 
 
 def measure_planning(partitions: int = PARTITIONS) -> dict[str, Any]:

@@ -79,7 +79,12 @@ class Field:
         settings = self.admin.settings
         self._library = AdminClient({**librdkafka_config(settings), "log_level": 2})
         access = ClientAccess(
-            "bench", ",".join(settings.bootstrap_servers), True, settings.ca_pem, settings.cert_pem, settings.key_pem
+            user_name="bench",
+            bootstrap_servers=",".join(settings.bootstrap_servers),
+            tls=True,
+            ca_pem=settings.ca_pem,
+            cert_pem=settings.cert_pem,
+            key_pem=settings.key_pem,
         )
         self._settings = settings
         self._default_config = {**librdkafka_config(settings), "acks": "all", "enable.idempotence": True}
@@ -168,7 +173,7 @@ async def _done(writers: Sequence[Acknowledged], moment: float, partitions: Sequ
 
 def _fingerprint() -> str:
     """A fingerprint of the producers' configuration, without their credentials and the brokers' addresses."""
-    nobody = ClientAccess("", "")
+    nobody = ClientAccess(user_name="", bootstrap_servers="")
     texts = librdkafka_json(nobody, producer=True), java_properties(nobody, producer=True)
     return hashlib.sha256("".join(texts).encode()).hexdigest()[:12]
 

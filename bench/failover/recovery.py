@@ -51,7 +51,7 @@ def measure(folder: Path, segment_bytes: int) -> float:
 
 async def _fill(bootstrap: str) -> None:
     """Write the log, the same large batch again and again."""
-    admin = KafkaAdmin(ConnectionSettings((bootstrap,)))
+    admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(bootstrap,)))
     await admin.create_topics([NewTopic(_TOPIC, _PARTITIONS, 1, (("retention.ms", "-1"),))])
     await admin.close()
     await _until_written(bootstrap)  # leaders hear of a new topic a moment after the controller

@@ -167,7 +167,7 @@ async def _prepare(made: Stage, kube: Kube, run: Run, *, backpressure: bool) -> 
         secret = await kube.get("v1", "Secret", NAMESPACE, f"{user}-kafka")
         assert secret is not None
         login = ConnectionSettings(
-            tuple(made.kafka.bootstrap_of("SCRAM").split(",")),
+            bootstrap_servers=tuple(made.kafka.bootstrap_of("SCRAM").split(",")),
             tls=True,
             ca_pem=made.kafka.ca.ca_pem,
             sasl_mechanism="SCRAM-SHA-512",
@@ -212,7 +212,7 @@ async def backpressure(plot: Path, folder: Path, results: GroupResults, say: Cal
     say(f"a slow consumer behind two producers, for {SECONDS} s")
     with stage(folder, jvm=JAVA_OPTIONS, tls=True) as made:
         kube = await Kube.connect(kubeconfig=str(made.kubeconfig), field_manager="bench")
-        admin = KafkaAdmin(ConnectionSettings(tuple(made.kafka.bootstrap.split(","))))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(made.kafka.bootstrap.split(","))))
         try:
             await made.prepare(kube)
             with made.operator() as operator:

@@ -82,7 +82,7 @@ async def _measure(count: int, code: str, folder: Path, say: Say) -> dict[str, f
     """The figures of one run, on new servers."""
     with stage(folder, config=_BROKER) as here:
         kube = await Kube.connect(kubeconfig=str(here.kubeconfig), field_manager="bench")
-        admin = KafkaAdmin(ConnectionSettings(tuple(here.kafka.bootstrap.split(","))))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(here.kafka.bootstrap.split(","))))
         try:
             # The probe's requests can't be distinguished from those of scans.
             await here.prepare(kube, probe={"enabled": False})

@@ -39,7 +39,9 @@ def measure(_: argparse.Namespace) -> PartResult:
     figures: dict[str, float] = {}
     with tempfile.TemporaryDirectory() as folder, start_s3(Path(folder)) as s3:
         login = {"AWS_ACCESS_KEY_ID": s3.access_key, "AWS_SECRET_ACCESS_KEY": s3.secret_key}
-        address = BucketAddress(f"s3://{s3.create_bucket(locked=True)}/main", s3.endpoint, s3.region, login)
+        address = BucketAddress(
+            url=f"s3://{s3.create_bucket(locked=True)}/main", endpoint=s3.endpoint, region=s3.region, credentials=login
+        )
         asyncio.run(_generate_year(address))
         first, further = _measure_alone("archives", [asdict(address)] * (1 + _FURTHER_ARCHIVES))
     figures |= {"first_archive_mb": round(first, 1), "further_archive_mb": round(further, 1)}

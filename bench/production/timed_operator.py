@@ -69,7 +69,7 @@ async def _shake_no_hands(*_: Any) -> Handshake:
 
 
 async def _connect_to_stand_in(_clients: KafkaClients, _cluster: Cluster) -> ConnectionSettings:
-    return ConnectionSettings((os.environ[KAFKA],))
+    return ConnectionSettings(bootstrap_servers=(os.environ[KAFKA],))
 
 
 if __name__ == "__main__":

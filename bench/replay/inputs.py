@@ -92,7 +92,7 @@ def make_topics(bootstrap: str, *names: str) -> None:
     """Create topics with unlimited retention."""
 
     async def act() -> None:
-        admin = KafkaAdmin(ConnectionSettings((bootstrap,)))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(bootstrap,)))
         config = (("retention.ms", "-1"), ("max.message.bytes", str(MAX_BATCH)))
 
         async def known() -> bool:  # brokers learn of them a moment later
@@ -113,7 +113,7 @@ def delete_topics(bootstrap: str, *names: str) -> None:
     """Delete topics, so that neither disk nor page cache fills."""
 
     async def act() -> None:
-        admin = KafkaAdmin(ConnectionSettings((bootstrap,)))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(bootstrap,)))
         await admin.delete_topics(names)
         await admin.close()
 

@@ -27,7 +27,7 @@ class Listener:
     def settings(self) -> ConnectionSettings:
         """The connection settings for all other contestants."""
         if self.credentials is None:
-            return ConnectionSettings((self.bootstrap,))
+            return ConnectionSettings(bootstrap_servers=(self.bootstrap,))
         return connection_settings(self.access, self.credentials)
 
 

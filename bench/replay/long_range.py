@@ -65,7 +65,7 @@ async def _measure(bootstrap: str, source: str, target: str) -> list[Look]:
     assignment = await planned(Listener(bootstrap), source, target)
     plan = _frozen(assignment)
     before: ProgressSample | None = None
-    admin = KafkaAdmin(ConnectionSettings((bootstrap,)))
+    admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(bootstrap,)))
     looks: list[Look] = []
     with running(assignment, Rates(bytes=_RATE)) as process:
         watch = Watch(process.pid)

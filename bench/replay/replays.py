@@ -84,7 +84,16 @@ async def planned(to: Listener, source: str, target: str, rules: RecordRules = N
         target=to.access,
         group=name,
         transactional_id_prefix=name,
-        routes=(TopicRoute(source, topics[source].id, target, topics[target].id, source, MAX_BATCH),),
-        slices=tuple(Slice(0, place.partition, 0, ends[place], 0) for place in places),
+        routes=(
+            TopicRoute(
+                source=source,
+                source_id=topics[source].id,
+                target=target,
+                target_id=topics[target].id,
+                positions=source,
+                max_batch_bytes=MAX_BATCH,
+            ),
+        ),
+        slices=tuple(Slice(topic=0, partition=place.partition, start=0, end=ends[place], shard=0) for place in places),
         rules=rules,
     )

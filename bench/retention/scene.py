@@ -183,11 +183,11 @@ async def scene(stage: Stage, folder: Path) -> AsyncIterator[Scene]:
         mallory = await Kube.connect(kubeconfig=str(_mallory(stage, folder)), field_manager=USER)
         stack.push_async_callback(mallory.close)
         assert stage.kafka.ca is not None
-        root = KafkaAdmin(ConnectionSettings(tuple(stage.kafka.bootstrap.split(","))))
+        root = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(stage.kafka.bootstrap.split(","))))
         stack.push_async_callback(root.close)
         await root.create_acls([*every_right(USER), *every_right(CLUSTER_USER, ["Cluster"])])
         login = ConnectionSettings(
-            tuple(stage.kafka.bootstrap_of("SCRAM").split(",")),
+            bootstrap_servers=tuple(stage.kafka.bootstrap_of("SCRAM").split(",")),
             tls=True,
             ca_pem=stage.kafka.ca.ca_pem,
             sasl_mechanism="SCRAM-SHA-512",

@@ -132,7 +132,7 @@ async def _open_mirrormaker(contestant: str, partitions: int, *, moves_group: bo
     async with AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         source, target = (stack.enter_context(start_cluster(folder / name, jvm=JVM)) for name in ("source", "target"))
-        admins = [KafkaAdmin(ConnectionSettings((kafka.bootstrap,))) for kafka in (source, target)]
+        admins = [KafkaAdmin(ConnectionSettings(bootstrap_servers=(kafka.bootstrap,))) for kafka in (source, target)]
         for admin in admins:
             stack.push_async_callback(admin.close)
             await admin.create_topics([NewTopic(TOPIC, partitions, 1, tuple(_CONFIG.items()))])

@@ -209,7 +209,7 @@ class StrimziStandIn:
         # The only listener that this computer reaches trusts the clients' CA, so act as the manifests' super user.
         super_user = issue_to_user(self._clients_ca, "auditor")
         return ConnectionSettings(
-            (self.outside_address,),
+            bootstrap_servers=(self.outside_address,),
             tls=True,
             ca_pem=self._cluster_ca.certificate_pem,
             cert_pem=super_user.certificate_pem,

@@ -80,7 +80,9 @@ class OperatorProcess(Process):
         self._kubernetes = kubernetes
         self._events = asyncio.Queue()
         self._stop_watching = None
-        settings = Settings(NAMESPACE, "sluice-0", webhook_configuration=WEBHOOK_CONFIGURATION, **settings)
+        settings = Settings(
+            namespace=NAMESPACE, identity="sluice-0", webhook_configuration=WEBHOOK_CONFIGURATION, **settings
+        )
         metrics = Metrics()
         count = partial(startup.count_kubernetes_request, metrics) if settings.trace_variables else lambda *_: None
         self.parts = _Leader(settings, kubernetes.client(count=count), metrics)

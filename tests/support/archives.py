@@ -241,7 +241,12 @@ class ArchiveBuilder:
         for batches, facts in self._pending:
             pack.add(batches, *self._keys[facts["place"].topic_id, day], **facts)
         if point is True:
-            point = RestorePoint(self.now_ms, [self._describe(t) for t in self.names], groups or {}, list(acls))
+            point = RestorePoint(
+                time_ms=self.now_ms,
+                topics=[self._describe(t) for t in self.names],
+                groups=groups or {},
+                acls=list(acls),
+            )
         number, timeline = self.head.number + 1 if self.head else 1, self.catalog.amendments.timelines[-1]
         defaults = {
             "number": number,
@@ -300,7 +305,14 @@ class ArchiveBuilder:
     def _describe(self, topic_id: str) -> TopicAtPoint:
         places = sorted(place for place in self.positions if place.topic_id == topic_id)
         starts, ends = [self.starts[p] for p in places], [self.positions[p].offset for p in places]
-        return TopicAtPoint(topic_id, self.names[topic_id], 1, dict(self.configs[topic_id]), starts, ends)
+        return TopicAtPoint(
+            topic_id=topic_id,
+            name=self.names[topic_id],
+            replicas=1,
+            config=dict(self.configs[topic_id]),
+            starts=starts,
+            ends=ends,
+        )
 
 
 def _describe_chunk(place, first, end, records, epoch, base) -> dict:

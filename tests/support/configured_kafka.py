@@ -110,7 +110,7 @@ class RunningCluster:
         servers = tuple(f"127.0.0.1:{node.ports[listener]}" for node in self.nodes.values() if node.node.is_broker)
         admin = KafkaAdmin(
             ConnectionSettings(
-                servers,
+                bootstrap_servers=servers,
                 tls=True,
                 ca_pem=self.cluster_ca.cert_pem,
                 cert_pem=pair.cert_pem if pair else None,
@@ -223,7 +223,13 @@ def _endpoint(
     authentication: AuthenticationType = AuthenticationType.TLS,
     truststore: str | None = "cluster-ca.pem",
 ) -> Endpoint:
-    return Endpoint(name, ports[name], f"127.0.0.1:{ports[name]}", authentication, truststore)
+    return Endpoint(
+        name=name,
+        port=ports[name],
+        advertised=f"127.0.0.1:{ports[name]}",
+        authentication=authentication,
+        truststore=truststore,
+    )
 
 
 def _client_endpoint(listener: Listener, ports: dict[str, int]) -> Endpoint:

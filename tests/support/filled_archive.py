@@ -37,7 +37,7 @@ class FilledArchive:
         self.id = repository.identity.archive_id
         self.names: dict[str, str] = {}
         self._chain = chain
-        self._head = ArchiveCommit(0, "", "test", 0, 1, "kafka")
+        self._head = ArchiveCommit(number=0, previous="", writer="test", time_ms=0, timeline=1, kafka_id="kafka")
 
     @classmethod
     async def create(cls, store: ObjectStore) -> FilledArchive:
@@ -68,7 +68,19 @@ class FilledArchive:
             chunks += await builder.upload(self.repository.store)
         names = {place.topic_id: self.names.get(place.topic_id, "topic") for place in positions}
         number = head.number + 1
-        commit = ArchiveCommit(number, head.digest, "test", number, 1, "kafka", names, positions, 0, chunks, gaps)
+        commit = ArchiveCommit(
+            number=number,
+            previous=head.digest,
+            writer="test",
+            time_ms=number,
+            timeline=1,
+            kafka_id="kafka",
+            names=names,
+            positions=positions,
+            base_ms=0,
+            chunks=chunks,
+            gaps=gaps,
+        )
         self._head = await self._chain.append(commit)
         await self.repository.catalog.refresh()
         return chunks
@@ -79,7 +91,16 @@ class FilledArchive:
         names = {other: name for other, name in head.names.items() if other != topic_id}
         positions = {place: at for place, at in head.positions.items() if place.topic_id != topic_id}
         number = head.number + 1
-        commit = ArchiveCommit(number, head.digest, "test", number, 1, "kafka", names, positions)
+        commit = ArchiveCommit(
+            number=number,
+            previous=head.digest,
+            writer="test",
+            time_ms=number,
+            timeline=1,
+            kafka_id="kafka",
+            names=names,
+            positions=positions,
+        )
         self._head = await self._chain.append(commit)
         await self.repository.catalog.refresh()
 
@@ -99,7 +120,7 @@ async def read_as_chunks(
     source: BatchSource, topic: str, place: PartitionId, start: int, end: int, batches_in_one: int = 2
 ) -> list[NewChunk]:
     """The offsets ``[start, end)`` of an open source as chunks, without markers and aborted batches."""
-    chunks, selection = [], PartitionSelection(end, None, None, 2**31, topic)
+    chunks, selection = [], PartitionSelection(end=end, from_ms=None, to_ms=None, max_batch_bytes=2**31, where=topic)
     while start < end:
         want = WantedBatches(place.topic_id, TopicPartition(topic, place.partition), start, 10**6, LeaderEpochs())
         async for _, part in source.read([want], 10**6):

@@ -80,7 +80,9 @@ def run_schedule(
 
     ``count_other_bytes`` returns the size of a step's commits and other topics, by its time.
     """
-    schedule = FullCopySchedule(ArchiveCommit(1, "", "model", 0, 1, "kafka"), keep_ms // 1000)
+    schedule = FullCopySchedule(
+        ArchiveCommit(number=1, previous="", writer="model", time_ms=0, timeline=1, kafka_id="kafka"), keep_ms // 1000
+    )
     places = [PartitionId(_TOPIC_ID, number) for number in range(len(partitions))]
     positions = dict.fromkeys(places, ArchivePosition(0, 0))
     now_ms = 0
@@ -96,8 +98,16 @@ def run_schedule(
                     schedule.count_chunk(_TOPIC_ID, written, now_ms)
         ends = [partition.end for partition in partitions]
         sizes = [partition.measure_below(partition.end) for partition in partitions] if has_sizes else []
-        topic = TopicAtPoint(_TOPIC_ID, "table", 1, {"cleanup.policy": policy}, [0] * len(ends), ends, sizes)
-        positions |= schedule.begin_bases(positions, now_ms, RestorePoint(now_ms, [topic], {}))
+        topic = TopicAtPoint(
+            topic_id=_TOPIC_ID,
+            name="table",
+            replicas=1,
+            config={"cleanup.policy": policy},
+            starts=[0] * len(ends),
+            ends=ends,
+            sizes=sizes,
+        )
+        positions |= schedule.begin_bases(positions, now_ms, RestorePoint(time_ms=now_ms, topics=[topic], groups={}))
         copied_ends = [0] * len(places)
         copied_bytes = 0
         for place, position in positions.items():

@@ -35,7 +35,12 @@ async def generate_archive(commits: int, partitions: int) -> ArchiveBuilder:
             run, pack = describe(number, number), Pack(f"packs/{key.day}/{number}", "v", partitions * 10_000, bytes(32))
             facts = run.first, run.end, run.records, run.min_ms, run.max_ms, 0, key, pack
             commit = ArchiveCommit(
-                *(number, previous, "generated", START_MS + number * INTERVAL_MS, 1, "archived-kafka"),
+                number=number,
+                previous=previous,
+                writer="generated",
+                time_ms=START_MS + number * INTERVAL_MS,
+                timeline=1,
+                kafka_id="archived-kafka",
                 names={TOPIC_ID: "orders"},
                 positions=dict.fromkeys(places, ArchivePosition(run.end, 0)),
                 chunks=[Chunk(place, *facts, place.partition * run.size, run.size) for place in places],
@@ -47,7 +52,15 @@ async def generate_archive(commits: int, partitions: int) -> ArchiveBuilder:
         run, times = describe(first, last), [START_MS + number * INTERVAL_MS for number in (first, last)]
         topics = {TOPIC_ID: ArchivedTopic(TOPIC_ID, "orders", partitions, 1, first, last, *times, key.day, key.day)}
         each = dict.fromkeys(places, PartitionSummary(run.end, 0, -1, (run,)))
-        summary = CommitSummary(last, str(first - 1), str(last), times[1], None, topics, each)
+        summary = CommitSummary(
+            last=last,
+            previous=str(first - 1),
+            digest=str(last),
+            latest_ms=times[1],
+            point_ms=None,
+            topics=topics,
+            partitions=each,
+        )
         bucket.overwrite(name, objects.seal(name, encode_summary(summary)))
 
     async def make(action: str, name: str) -> None:

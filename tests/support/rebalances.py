@@ -83,19 +83,25 @@ class LoadedCluster:
         for name, replicas in self.placed.items():
             shown = self.moving[name].replicas if name in self.moving else replicas
             isr = tuple(broker for broker in replicas if broker not in self.down)
-            part = PartitionDescription(name.partition, isr[0] if isr else None, 0, shown, isr)
+            part = PartitionDescription(
+                id=name.partition, leader=isr[0] if isr else None, leader_epoch=0, replicas=shown, isr=isr
+            )
             topics.setdefault(name.topic, []).append(part)
         staying = frozenset(range(self.brokers)) - self.drained
-        disks = DiskSizes(self.room(), self.capacity, self.sizes, growing_pools=[staying] if self.grows else [])
+        disks = DiskSizes(
+            left=self.room(), capacity=self.capacity, sizes=self.sizes, growing_pools=[staying] if self.grows else []
+        )
         return ObservedReplicas(
-            [TopicDescription(name, "id", tuple(parts), name.startswith("__")) for name, parts in topics.items()],
-            dict(self.moving),
-            {topic: dict(lists) for topic, lists in self.lists.items()},
-            dict(self.rates),
-            PlacementBrokers(
-                staying,
-                staying - self.down,
-                self.racks,
+            topics=[
+                TopicDescription(name, "id", tuple(parts), name.startswith("__")) for name, parts in topics.items()
+            ],
+            moving=dict(self.moving),
+            lists={topic: dict(lists) for topic, lists in self.lists.items()},
+            rates=dict(self.rates),
+            brokers=PlacementBrokers(
+                staying=staying,
+                serving=staying - self.down,
+                racks=self.racks,
                 new=staying,
                 disks=disks,
                 is_rebalance=True,

@@ -36,20 +36,24 @@ async def take_point(
     await catalog.amend(timeline)
     keys = await keyrings.ensure(names, [format_key_day(now_ms + day * _DAY_MS) for day in range(2)])
     topics = WriterTopics(
-        names, keys, await keyrings.index_keys(), connect_offsets=connect_offsets, residency=residency or {}
+        names=names,
+        keys=keys,
+        index_keys=await keyrings.index_keys(),
+        connect_offsets=connect_offsets,
+        residency=residency or {},
     )
     (folder / "topics").write_bytes(topics.to_bytes())
     archive_id, url = repository.identity.archive_id, repository.store.url
     group = f"sluice-archive.{archive_id}"
     assignment = WriterAssignment(
-        "main",
-        KafkaAccess((address,)),
-        kafka_id,
-        group,
-        archive_id,
-        timeline.number,
-        url,
-        400 * 86_400,
+        name="main",
+        kafka=KafkaAccess((address,)),
+        kafka_id=kafka_id,
+        group=group,
+        archive_id=archive_id,
+        timeline=timeline.number,
+        url=url,
+        keep_seconds=400 * 86_400,
         commit_seconds=1.0,
     )
     writer = ArchiveWriter(assignment, folder, folder / "topics", connect)

@@ -47,7 +47,7 @@ RANGE = 1000
 
 
 async def fetch_token(url, ca):
-    await ClientCredentials(url, "app", "secret", ca_pem=ca).fetch()
+    await ClientCredentials(url=url, client_id="app", client_secret="secret", ca_pem=ca).fetch()
 
 
 async def fetch_issuer_keys(url, ca):
@@ -63,7 +63,7 @@ async def query_registry(url, ca):
 
 
 async def query_vault(url, ca):
-    await VaultRootKey(VaultAddress(url, ca=ca, token="token")).create("archive")
+    await VaultRootKey(VaultAddress(url=url, ca=ca, token="token")).create("archive")
 
 
 async def read_signed_url(url, ca, at=0, size=RANGE):
@@ -86,7 +86,7 @@ async def read_node_metrics(url, _ca):
 async def query_supervisor(url, ca):
     client = SupervisorClient()
     client.address = lambda host: host
-    await client.list_stray_folders(urlsplit(url).netloc, ConnectionSettings((), True, ca))
+    await client.list_stray_folders(urlsplit(url).netloc, ConnectionSettings(bootstrap_servers=(), tls=True, ca_pem=ca))
 
 
 @dataclass(frozen=True)
@@ -281,7 +281,9 @@ async def test_a_buckets_ca_adds_to_the_systems_except_in_requests_for_versions(
     credentials = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
     async with serve(respond_with(200, b"data"), tls=True) as server:
         (tmp_path / "system.pem").write_text(server.ca)
-        store = open_store(BucketAddress("s3://acme", server.url, None, credentials, other_ca))
+        store = open_store(
+            BucketAddress(url="s3://acme", endpoint=server.url, region=None, credentials=credentials, ca=other_ca)
+        )
         assert await store.get("a") == b"data"
         with pytest.raises(BucketRefusedError, match="isn't trusted"):
             await store.get_oldest("a")

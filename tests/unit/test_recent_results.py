@@ -34,4 +34,6 @@ def test_the_result_that_was_used_longest_ago_makes_room(clock):
 
 
 def test_a_schema_in_use_is_compiled_once():
-    assert compile_schema(SchemaText("Avro", '"long"')) is compile_schema(SchemaText("Avro", '"long"'))
+    assert compile_schema(SchemaText(format="Avro", definition='"long"')) is compile_schema(
+        SchemaText(format="Avro", definition='"long"')
+    )

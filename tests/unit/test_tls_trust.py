@@ -53,7 +53,7 @@ async def is_trusted(url, context):
 
 
 async def for_kafka(ca_pem, _monkeypatch):
-    return ConnectionSettings(("127.0.0.1:9092",), tls=True, ca_pem=ca_pem).ssl_context()
+    return ConnectionSettings(bootstrap_servers=("127.0.0.1:9092",), tls=True, ca_pem=ca_pem).ssl_context()
 
 
 async def for_buckets_and_vault(ca_pem, _monkeypatch):
@@ -95,6 +95,6 @@ async def test_traces_reach_only_a_collector_with_the_named_ca(authority, expect
         "OTEL_EXPORTER_OTLP_TIMEOUT": "30" if expected else "1",
     }
     sender = SpanSender(variables, "test")
-    sender.send(FinishedSpan("step", 1, 2, {}))
+    sender.send(FinishedSpan(name="step", start=1, end=2, attributes={}))
     await asyncio.to_thread(sender.close, 40)
     assert paths == expected

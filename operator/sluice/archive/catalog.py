@@ -40,7 +40,7 @@ OffsetRanges = Mapping[PartitionId, tuple[int, int]]
 _KEPT_TOTALS: Final = 4
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PartitionExtent:
     """The unexpired part of a partition in an archive.
 
@@ -273,8 +273,8 @@ class Catalog:
             runs = PartitionCopies(partition.runs).choose_for_replay(0, MAX_OFFSET)
             covered = _join_adjacent_runs(runs)
             extents[number] = PartitionExtent(
-                covered,
-                partition.gaps,
+                covered=covered,
+                gaps=partition.gaps,
                 end=max(partition.offset, covered[-1][1] if covered else 0),
                 epoch=partition.epoch,
                 records=sum(run.records for run in runs),

@@ -25,7 +25,7 @@ class DamagedOffsets(NamedTuple):
     objects: tuple[str, ...]
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(slots=True, eq=False, kw_only=True)
 class _Cursor:
     """The offset that a partition needs next, the ``run`` that has it, and the ``later`` runs from the last on.
 
@@ -65,7 +65,7 @@ class ChunkWalk:
         # A cursor is a partition's place in its runs. The later runs are reversed, so that the next one can be popped.
         self._cursors: dict[PartitionId, _Cursor] = {}
         for place, (first_run, *later_runs) in runs.items():
-            self._cursors[place] = _Cursor(place, first_run.first, first_run, later_runs[::-1])
+            self._cursors[place] = _Cursor(place=place, offset=first_run.first, run=first_run, later=later_runs[::-1])
         self._waiting: dict[PartitionId, _Cursor] = {}
         """The partitions that need first copies next, during a pass for the bases."""
         # Whether the current pass reads full copies, which come before first copies.

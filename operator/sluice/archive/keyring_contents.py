@@ -16,7 +16,7 @@ from sluice.plan.archive.vault_key_version_schedule import KeyDestruction, KeyLi
 UNWRITTEN = WrappedKey("", 0, "")
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Keyring:
     """``dropped`` has the number of the first keyring without each key.
 

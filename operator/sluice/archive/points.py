@@ -31,7 +31,7 @@ from sluice.plan.archive.commits import ArchiveCommit, Chunk, PartitionId, Topic
 from sluice.plan.archive.offset_ranges import OffsetRange, subtract_ranges
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TopicAssessment:
     """The data that a restore can read of one topic. The mappings are by partition number.
 
@@ -98,7 +98,14 @@ async def assess_topic(catalog: Catalog, commit: int, topic: TopicAtPoint) -> To
     last_commit = max([commit, *(run.last_commit for run in chosen_runs)])
     # Another copy has the same records, unless compaction has removed some in the meantime.
     is_exact = has_original_copies or not await _is_compacted(catalog, topic.topic_id, topic.config)
-    return TopicAssessment(missing, damaged, sizes, _find_earliest_ms([*chosen_runs, *tail]), is_exact, last_commit)
+    return TopicAssessment(
+        missing=missing,
+        damaged=damaged,
+        sizes=sizes,
+        min_ms=_find_earliest_ms([*chosen_runs, *tail]),
+        is_exact=is_exact,
+        last_commit=last_commit,
+    )
 
 
 def _list_offset_ranges(topic: TopicAtPoint) -> OffsetRanges:

@@ -69,7 +69,7 @@ class GrantWindow(NamedTuple):
     chunks: Sequence[Chunk] = ()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ArchiveGrant:
     """A window for each partition that has work, with the URLs of its packs by name, and its keys.
 
@@ -261,15 +261,15 @@ async def build_grant(
         windows = _make_windows(ranges, in_turns, listed, unfinished)
         erased = _choose_erased(amendments, windows)
         grant = ArchiveGrant(
-            repository.identity.archive_id,
-            windows,
-            {chunk.pack.name: urls[chunk.pack.name] for chunk in in_turns},
-            {chunk.key: keys[chunk.key] for chunk in in_turns},
-            erased,
-            amendments.count,
-            len(amendments.erased),
-            repository.store.ca,
-            left_out,
+            archive_id=repository.identity.archive_id,
+            windows=windows,
+            urls={chunk.pack.name: urls[chunk.pack.name] for chunk in in_turns},
+            keys={chunk.key: keys[chunk.key] for chunk in in_turns},
+            erased=erased,
+            amendments=amendments.count,
+            erasures=len(amendments.erased),
+            ca_pem=repository.store.ca,
+            left_out=left_out,
         )
         if len(grant.to_bytes()) <= most_bytes:
             return grant

@@ -167,7 +167,7 @@ def decrypt_text(key: bytes, text: str, context: str) -> bytes | None:
         return None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class VaultAddress:
     """A transit engine at ``mount``, and a ``token`` for it."""
 

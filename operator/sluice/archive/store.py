@@ -48,7 +48,7 @@ def read_secret_folder(folder: Path) -> dict[str, bytes]:
     return {file.name: file.read_bytes() for file in folder.iterdir() if file.is_file()}
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class BucketAddress:
     """The place of an archive, and the way in.
 
@@ -83,7 +83,7 @@ class BucketAddress:
             key: (value if isinstance(value, str) else value.decode(errors="replace")).strip()
             for key, value in data.items()
         }
-        return cls(url, endpoint, region, keys, ca or keys.get("ca.crt"))
+        return cls(url=url, endpoint=endpoint, region=region, credentials=keys, ca=ca or keys.get("ca.crt"))
 
     @classmethod
     def from_folder(

@@ -179,7 +179,7 @@ class ArchivedTopic(NamedTuple):
         )
 
 
-@dataclass
+@dataclass(kw_only=True)
 class CommitSummary:
     """A range of commits that ends with ``last``, or none if that is 0.
 

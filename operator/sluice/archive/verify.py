@@ -69,7 +69,7 @@ _PAUSES: Final = (1.0, 5.0, 30.0)
 """Seconds before a check is tried again. One of millions of requests will fail, and a new pod would begin anew."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ArchiveFinding:
     """Damage to the object ``name``. ``message`` has cause and remedy.
 
@@ -90,7 +90,7 @@ class ArchiveFinding:
         return f"{where}, offsets {self.first} to {self.end - 1}: {self.message}"
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ArchiveVerification:
     """The progress, and then the result. ``commits`` of those from ``first_commit`` to ``last_commit`` are done.
 
@@ -155,7 +155,7 @@ class ArchiveVerification:
         try:
             yield
         except (DamagedArchiveError, ArchiveKeyError) as error:
-            self.note(ArchiveFinding(name, str(error)))
+            self.note(ArchiveFinding(name=name, message=str(error)))
 
 
 async def verify_archive(
@@ -204,7 +204,9 @@ class _Verifier:
     ) -> None:
         self._repository, self._catalog, self._store = repository, repository.catalog, repository.store
         self._on_progress = on_progress
-        self._result = ArchiveVerification(findings=[ArchiveFinding(*each) for each in blocking.items()])
+        self._result = ArchiveVerification(
+            findings=[ArchiveFinding(name=name, message=message) for name, message in blocking.items()]
+        )
         self._has_amendments = True
         self._large_reads = asyncio.Semaphore(_LARGE_AT_ONCE)
         self._open_blocks: dict[int, CommitSummary] = {}
@@ -341,7 +343,7 @@ class _Verifier:
                 not_added = []
             if is_broken:
                 name = amendment_name(number)
-                self._result.note(ArchiveFinding(name, str(refuse_broken_link(name))))
+                self._result.note(ArchiveFinding(name=name, message=str(refuse_broken_link(name))))
             not_added.append(link.amendment)
             previous = link.digest
         return total.add(*not_added)
@@ -378,7 +380,7 @@ class _Verifier:
         """Report if a commit doesn't refer to the hash ``previous``, which is None if it is unknown."""
         if previous is not None and commit.previous != previous:
             name = commit_name(number)
-            self._result.note(ArchiveFinding(name, str(refuse_broken_link(name))))
+            self._result.note(ArchiveFinding(name=name, message=str(refuse_broken_link(name))))
             self._open_blocks.clear()
 
     async def _fetch(self, name: str, result: ArchiveVerification) -> bytes:
@@ -391,7 +393,7 @@ class _Verifier:
             f"the object {name} was deleted or overwritten, and readers use its oldest version; "
             "find out who has changed it, and remove its later versions and delete markers"
         )
-        result.note(ArchiveFinding(name, message))
+        result.note(ArchiveFinding(name=name, message=message))
         return oldest
 
     async def _check_commit(self, number: int, found: ArchiveVerification) -> ArchiveCommit | None:
@@ -434,7 +436,16 @@ class _Verifier:
                 _check_batches(chunk, data)
             except (DamagedArchiveError, ArchiveKeyError) as error:
                 topic = commit.names.get(chunk.place.topic_id, "")
-                found.note(ArchiveFinding(pack.name, str(error), topic, chunk.place, chunk.first, chunk.end))
+                found.note(
+                    ArchiveFinding(
+                        name=pack.name,
+                        message=str(error),
+                        topic=topic,
+                        place=chunk.place,
+                        first=chunk.first,
+                        end=chunk.end,
+                    )
+                )
                 found.damaged.append(DamagedCopy(*chunk[:3], chunk.base, commit.number, commit.number))
             else:
                 found.chunks += 1
@@ -469,7 +480,7 @@ class _Verifier:
             f"the summary object {name} doesn't match the archive commits that it summarizes; delete the summary "
             "object; no data is lost if you do"
         )
-        found.note(ArchiveFinding(name, message))
+        found.note(ArchiveFinding(name=name, message=message))
 
     async def _check_point(self, found: ArchiveVerification) -> None:
         """Check the point that is the newest by now: that of the start may have expired."""
@@ -501,10 +512,10 @@ class _Verifier:
         self._result.point_ms = commit.point.time_ms
         await self._check_tail(commit.point, found)
         finding = ArchiveFinding(
-            commit_name(commit.number),
-            "Kafka had these offsets at the newest restore point, but they are missing from the archive; check that "
-            "the archive writer is running and keeping up, and verify again after it has created a new restore point "
-            "and a new full copy of the topic",
+            name=commit_name(commit.number),
+            message="Kafka had these offsets at the newest restore point, but they are missing from the archive; "
+            "check that the archive writer is running and keeping up, and verify again after it has created a new "
+            "restore point and a new full copy of the topic",
         )
         for topic in commit.point.topics:
             extents = await self._catalog.extents(topic.topic_id, as_of=commit.number)

@@ -53,7 +53,7 @@ def parse_connection(text: str, *, read_file: Callable[[str], str] | None = None
         return inline if location in (None, "", _SYSTEM_CAS) else read_file(location)
 
     return ConnectionSettings(
-        servers,
+        bootstrap_servers=servers,
         tls=uses_tls,
         ca_pem=read_pem("ca"),
         cert_pem=read_pem("certificate"),

@@ -116,7 +116,7 @@ async def _read_address_and_ca(kube: Kube, cluster: Key, external: External) -> 
     servers = tuple(map(with_port, external["bootstrapServers"]))
     reference = (external.get("tls") or {}).get("caSecretRef")
     if reference is None:
-        return ConnectionSettings(servers, tls="tls" in external)
+        return ConnectionSettings(bootstrap_servers=servers, tls="tls" in external)
     secret = Key("Secret", cluster.namespace, reference["name"])
     body = await _get_for(kube, "v1", secret, "which contains the brokers' CA certificate")
     certificates = only_certificates(decode_secret(body).get(reference["key"], ""))
@@ -125,7 +125,7 @@ async def _read_address_and_ca(kube: Kube, cluster: Key, external: External) -> 
             f"{secret} is missing or contains no CA certificate in {reference['key']}: correct "
             f"spec.external.tls.caSecretRef in {cluster}"
         )
-    return ConnectionSettings(servers, tls=True, ca_pem=certificates)
+    return ConnectionSettings(bootstrap_servers=servers, tls=True, ca_pem=certificates)
 
 
 async def _get_for(kube: Kube, version: str, key: Key, purpose: str) -> Body | None:

@@ -88,7 +88,16 @@ async def describe_topic(
     readers = await read_group_rows(sources, await sources.list_objects("ConsumerGroup"), name)
     groups = tuple(group for group in readers if not group.internal)
     access = await _read_access(sources, name)
-    return await sources.sign(TopicDetails(row, partitions.get(name), settings, summarise_schema(body), groups, access))
+    return await sources.sign(
+        TopicDetails(
+            topic=row,
+            partitions=partitions.get(name),
+            settings=settings,
+            schema=summarise_schema(body),
+            groups=groups,
+            access=access,
+        )
+    )
 
 
 async def list_groups(

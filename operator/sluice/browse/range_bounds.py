@@ -152,7 +152,9 @@ def _parse_range(typed: tuple[str | None, str | None], whole: ResolvedRange, now
 
 def _check_range(chosen: Range, topic: str, topic_id: str, size: int, snapshots: Snapshots) -> None:
     """Raise BrowseError if a replay's plan would reject the range for a topic with ``size`` partitions."""
-    partitions = tuple(PartitionDescription(number, None, -1, (), ()) for number in range(size))
+    partitions = tuple(
+        PartitionDescription(id=number, leader=None, leader_epoch=-1, replicas=(), isr=()) for number in range(size)
+    )
     source = TopicDescription(topic, topic_id, partitions)
     refusal = planned.explain_refused_range(
         chosen, source, snapshots, snapshot_remedy="set a time or an offset instead"

@@ -143,7 +143,9 @@ async def resolve_range(
             await retries.connect(brokers, briefly=True)
             offsets = await _list_partition_offsets(brokers, topic, bounds.partitions)
             spans = [clamp_span(number, 0, own.stable, own.earliest, own.stable) for number, own in offsets.items()]
-            found = ResolvedRange(retries.topic_id, tuple(spans), read_to_end=read_to_end, partitions=bounds.partitions)
+            found = ResolvedRange(
+                topic_id=retries.topic_id, spans=tuple(spans), read_to_end=read_to_end, partitions=bounds.partitions
+            )
             if start is not None or end is not None:
                 from sluice.browse.range_bounds import narrow_range  # late: it loads the models of ranges
 

@@ -65,7 +65,9 @@ async def _add_registered_versions(
     current = _find_current(versions, status.id if status else None)
     key_schema = None
     if keys:
-        key_schema = _make_schema(Schema(keys[-1].text.format, "", Framing.CONFLUENT), keys[-1], keys)
+        key_schema = _make_schema(
+            Schema(format=keys[-1].text.format, definition="", framing=Framing.CONFLUENT), keys[-1], keys
+        )
     value_schema = _make_schema(own, current, versions) if current else None
     return RecordSchemas(value_schema, key_schema, _explain_missing_versions(problem, current))
 

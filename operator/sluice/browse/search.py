@@ -83,7 +83,10 @@ async def search_topic(
         return RecordJudge(selection, schema, resolved_range, unevaluated)
 
     progress = SearchProgress(
-        resolved_range.offsets, pinned=resolved_range.pinned, unevaluated=unevaluated, expired=resolved_range.expired
+        offsets=resolved_range.offsets,
+        pinned=resolved_range.pinned,
+        unevaluated=unevaluated,
+        expired=resolved_range.expired,
     )
     reading = read_batches(session, topic, resolved_range.spans, topic_id=resolved_range.topic_id)
     async with aclosing(reading) as parts:

@@ -27,7 +27,7 @@ _NEWEST: Final = -3
 """In place of a time, this asks Kafka for the record with the latest timestamp."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SearchContext:
     """A topic that is searched, and the range. Without Kubernetes, there is neither ``kube`` nor ``place``."""
 

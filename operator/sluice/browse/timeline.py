@@ -119,7 +119,16 @@ async def _read_once(
     notes += sources.notes
     notes += await kafka.list_notes()
     sentences = [as_sentence(note) for note in notes]
-    return TopicTimeline(topic, session.identity, edges, counts, method, complete, marks, sentences)
+    return TopicTimeline(
+        topic=topic,
+        identity=session.identity,
+        edges=edges,
+        counts=counts,
+        method=method,
+        complete=complete,
+        marks=marks,
+        notes=sentences,
+    )
 
 
 def _explain_hidden_times(curves: Curves, counts: Sequence[int]) -> str | None:

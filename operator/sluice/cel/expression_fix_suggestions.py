@@ -264,7 +264,7 @@ def correct_call(call: TypedPart, arguments: Sequence[TypedPart]) -> TextEdit | 
         return may_call(name, types)
 
     for index, argument in enumerate(arguments):
-        if argument.kinds == {str} and is_accepted_as(index, (ValueType(datetime),)):
+        if argument.kinds == {str} and is_accepted_as(index, (ValueType(kind=datetime),)):
             return argument.wrap("timestamp")
         is_scalar = argument.kinds.isdisjoint({str, list, dict, CelOptional})
         if is_scalar and is_accepted_as(index, STRING):

@@ -69,7 +69,9 @@ def describe_migration(cel: str, source: Types, target: Types, *, to_json: bool)
         tracer.write(result, target, (), frozenset())
         dropped = [*tracer.list_unread((), source), *tracer.undeclared]
     except RecursionError:
-        return MigrationChanges([SchemaDifference(ChangeVerdict.UNKNOWN, "", "it is too complex to list its fields")])
+        return MigrationChanges(
+            [SchemaDifference(verdict=ChangeVerdict.UNKNOWN, field="", reason="it is too complex to list its fields")]
+        )
     return MigrationChanges(tracer.differences, dropped, tracer.defaulted, tracer.converted)
 
 
@@ -90,7 +92,9 @@ class _Tracer:
             raise RecursionError  # `describe_migration` reports this as too complex, like deep nesting
 
     def _warn(self, path: _Path | None, reason: str) -> None:
-        self.differences.append(SchemaDifference(ChangeVerdict.UNKNOWN, "" if path is None else _name(path), reason))
+        self.differences.append(
+            SchemaDifference(verdict=ChangeVerdict.UNKNOWN, field="" if path is None else _name(path), reason=reason)
+        )
 
     def trace(self, node: Syntax, scope: _Scope) -> list[_Value]:
         """Return the possible values of a part of the expression, without irrelevant ones such as strings."""

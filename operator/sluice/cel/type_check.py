@@ -172,7 +172,7 @@ class _TypeChecker:
     def _visit_collection(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
         parts = self._visit_all(node.parts, scope, need)
         if node.kind == "map":
-            return (ValueType(dict, key_kind=object),)
+            return (ValueType(kind=dict, key_kind=object),)
         return make_list_type(ANY if node.value else unite(part.types for part in parts) or ANY)
 
     def _visit_lookup(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
@@ -449,7 +449,7 @@ def _explain_wrong_key(parent: TypedPart, within: Types, containers: Sequence[Va
 
 
 def _get_key_types(container: ValueType) -> Types:
-    return INT if container.kind is list else (ValueType(container.key_kind),)
+    return INT if container.kind is list else (ValueType(kind=container.key_kind),)
 
 
 def _find_members(types: Types) -> Types:

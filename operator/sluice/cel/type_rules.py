@@ -33,7 +33,7 @@ from sluice.schema.value_types import (
     unite,
 )
 
-TIMESTAMP: Final[Types] = (ValueType(datetime),)
+TIMESTAMP: Final[Types] = (ValueType(kind=datetime),)
 # The int and the double have to be equal, because `may_be_equal` compares the samples.
 _SCALARS: Final = (1, 1.0, "a", b"a", True, None, datetime(2000, 1, 1, tzinfo=UTC), timedelta(1), CelOptional())
 _SAMPLES: Final[dict[type, Any]] = {**{type(sample): sample for sample in _SCALARS}, list: [], dict: {}}
@@ -61,19 +61,19 @@ _RESULTS: Final[dict[str, Types]] = {
     "double": DOUBLE,
     "bytes": BYTES,
     "timestamp": TIMESTAMP,
-    "duration": (ValueType(timedelta),),
+    "duration": (ValueType(kind=timedelta),),
     "split": make_list_type(STRING),
 }
 """The result types of functions. Those of all other functions are unknown, which for ``dyn`` is intended."""
 _ENUM_DIGITS: Final[Types] = (
-    ValueType(str, allows=lambda text: text.removeprefix("-").isdigit(), words="an enum's number as a string"),
+    ValueType(kind=str, allows=lambda text: text.removeprefix("-").isdigit(), words="an enum's number as a string"),
 )
 _MOST_NAMES: Final = 12
 
 
 def make_variable_types(*, is_migration: bool) -> dict[str, Types]:
     """Return the types of a record's variables except ``value``. A migration sees invalid UTF-8 as bytes."""
-    text = (*STRING, ValueType(bytes, is_rare=True)) if is_migration else STRING
+    text = (*STRING, ValueType(kind=bytes, is_rare=True)) if is_migration else STRING
     return {
         "valueText": text,
         "key": text + NULL,
@@ -89,13 +89,13 @@ def make_variable_types(*, is_migration: bool) -> dict[str, Types]:
 def make_constant_type(value: Any) -> Types:
     """The type that has only this value."""
     kind = next((kind for kind in (bool, int, float, str, bytes) if isinstance(value, kind)), None)
-    return NULL if value is None else ANY if kind is None else (ValueType(kind, choices=(value,)),)
+    return NULL if value is None else ANY if kind is None else (ValueType(kind=kind, choices=(value,)),)
 
 
 def make_optional_type(inner: Types) -> Types:
     """The type of ``a.?b``, in which null counts as absent."""
     present = tuple(alternative for alternative in inner if alternative.kind is not type(None)) or ANY
-    return (ValueType(CelOptional, find_part=lambda _: present),)
+    return (ValueType(kind=CelOptional, find_part=lambda _: present),)
 
 
 @cache
@@ -112,9 +112,9 @@ def _add_enum_forms(types: Types) -> Iterator[ValueType]:
     for alternative in types:
         yield alternative
         if alternative.names and alternative.kind is int:
-            yield ValueType(str, choices=alternative.names)
+            yield ValueType(kind=str, choices=alternative.names)
         elif alternative.names:
-            yield ValueType(int, choices=tuple(range(len(alternative.names))))
+            yield ValueType(kind=int, choices=tuple(range(len(alternative.names))))
 
 
 def _may_have_same_value(left: ValueType, right: ValueType) -> bool:
@@ -152,7 +152,7 @@ def find_arithmetic_result(sign: str, left: Types, right: Types) -> Types:
     kinds = {type(_apply_to_samples(sign, a.kind, b.kind)) for a, b in product(left, right)}
     # JSON's whole numbers may be doubles, such as 2.0.
     return unite(
-        NUMBER if kind in (int, float) else (ValueType(kind),) for kind in _SAMPLES if kind in kinds - {type(None)}
+        NUMBER if kind in (int, float) else (ValueType(kind=kind),) for kind in _SAMPLES if kind in kinds - {type(None)}
     )
 
 
@@ -176,7 +176,7 @@ def find_call_result(name: str, arguments: Sequence[Types]) -> Types:
     given = [alternative for types in arguments[:1] for alternative in types if alternative.kind is not type(None)]
     if given and all(alternative.names for alternative in given):
         if name == "enumName":
-            return tuple(ValueType(str, choices=alternative.names) for alternative in given)
+            return tuple(ValueType(kind=str, choices=alternative.names) for alternative in given)
         if name == "string" and all(alternative.kind is int for alternative in given):
             return _ENUM_DIGITS
     return _RESULTS.get(name, ANY)

@@ -33,7 +33,7 @@ _PREVIOUS: Final = (
 )
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _ManifestSet:
     """The objects of one side of a change. ``places`` has the invalid ones too, ``is_whole``: no file is unread."""
 

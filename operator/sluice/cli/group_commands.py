@@ -99,8 +99,8 @@ def rewind(
     from sluice.cli.replay.create import ReplayFlags
 
     request = ReplayFlags(
-        name or "",
-        cluster or "",
+        name=name or "",
+        cluster=cluster or "",
         source=None,
         target=None,
         start=None,
@@ -158,7 +158,7 @@ def redrive(
     from sluice.cli.replay.create import ReplayFlags
 
     request = ReplayFlags(
-        name or "",
+        name=name or "",
         cluster="",
         source=None,
         target=None,
@@ -210,7 +210,7 @@ def dismiss(
     from sluice.cli.group_dismiss import fill_in_dismissal, run_dismiss
     from sluice.cli.replay.create import ReplayFlags
 
-    flags = ReplayFlags(name or "", cluster="", source=None, target=None, start=None, end=None, dry_run=dry_run)
+    flags = ReplayFlags(name=name or "", cluster="", source=None, target=None, start=None, end=None, dry_run=dry_run)
     request = fill_in_dismissal(group, flags, namespace, context)
     form = output.value if output else None
     raise typer.Exit(run_dismiss(request, only or (), through or (), form, context, yes=yes))

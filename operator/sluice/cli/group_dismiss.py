@@ -31,7 +31,7 @@ from sluice.plan.replay.chosen_positions import collect_offsets, list_positions
 from sluice.plan.text import format_count
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class DismissalRequest:
     """A dismissal of a ConsumerGroup's dead letters. ``flags`` have its name and its cluster, as commands print it."""
 
@@ -70,7 +70,11 @@ async def fill_in_dismissal(kube: Kube, name: str, flags: ReplayFlags, namespace
         fail(f"{group.key} has no spec.deadLetters, so no dead letters are waiting for it")
     flags = place_job(flags, group.name, "dismiss", cluster_key(group.spec.cluster_ref, namespace), namespace)
     return DismissalRequest(
-        flags, namespace, group.spec.cluster_ref.manifest(), group.name, group.spec.dead_letters.topic
+        flags=flags,
+        namespace=namespace,
+        cluster_ref=group.spec.cluster_ref.manifest(),
+        group=group.name,
+        topic=group.spec.dead_letters.topic,
     )
 
 

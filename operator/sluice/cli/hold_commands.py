@@ -44,7 +44,9 @@ def create(
     """
     from sluice.cli.hold_create import HoldFlags, run_create_hold
 
-    flags = HoldFlags(topics, reason, until, name, cluster, dry_run, timeout)
+    flags = HoldFlags(
+        topics=topics, reason=reason, until=until, name=name, cluster=cluster, dry_run=dry_run, timeout=timeout
+    )
     raise typer.Exit(run_create_hold(flags, output.value if output else None, namespace, context))
 
 

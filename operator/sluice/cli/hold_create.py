@@ -24,7 +24,7 @@ from sluice.plan.text import name_items
 _POLL_SECONDS: Final = 0.5
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class HoldFlags:
     """The arguments and flags of ``sluice hold create``."""
 

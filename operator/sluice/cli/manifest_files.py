@@ -48,7 +48,7 @@ class DocumentPlace:
         return self.document.find_line((*self.path, *path))
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ManifestFiles:
     """The documents read from manifest files, a message for each unreadable file, and notes on skipped files."""
 

@@ -74,4 +74,6 @@ def _build_source(settings: ConnectionSettings, config: Mapping[str, Any]) -> To
         )
     ca_file = config.get("https.ca.location")
     ca = Path(ca_file).read_text(encoding="utf-8") if ca_file else config.get("https.ca.pem")
-    return ClientCredentials(url, client_id, secret, config.get(f"{_PREFIX}scope"), ca_pem=ca)
+    return ClientCredentials(
+        url=url, client_id=client_id, client_secret=secret, scope=config.get(f"{_PREFIX}scope"), ca_pem=ca
+    )

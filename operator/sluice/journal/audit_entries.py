@@ -103,7 +103,7 @@ REPLAY_FACTS: Final = frozenset(
 """The entries that a ReplayJob can have. Erasures and restores use some of them too."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class AuditEntry:
     """A fact for the audit log about an object, before the time and the object's name and UID are added.
 
@@ -122,7 +122,7 @@ class AuditEntry:
     job: str | None = None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class AuditRecord:
     """A complete entry of the audit log.
 

@@ -194,12 +194,12 @@ def parse_snapshot(name: str, text: str | bytes) -> Snapshot:
         for partition, offset in offsets.items()
     }
     return Snapshot(
-        name,
-        value["group"],
-        value["takenAt"],
-        value["topics"],
-        positions,
-        value.get("activeAt"),
+        name=name,
+        group=value["group"],
+        taken_at=value["takenAt"],
+        topic_ids=value["topics"],
+        positions=positions,
+        active_at=value.get("activeAt"),
         metadata=decode_offset_metadata(value.get("metadata", {})),
         is_metadata_dropped=bool(value.get("metadataDropped")),
     )

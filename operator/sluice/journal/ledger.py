@@ -97,7 +97,7 @@ class LedgerState(StrEnum):
 _RANKS: Final = {state.value: rank for rank, state in enumerate(LedgerState)}
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class LedgerEntry:
     """One stage of a replay, as recorded in the ledger topic.
 
@@ -264,7 +264,9 @@ class LedgerEntry:
                 plan=with_gaps(plan, read_gaps(plan)) if plan.gaps else plan,
                 max_batch_bytes=value["maxBatchBytes"],
                 at=value["at"],
-                counts=Counts(value["records"], value["bytes"], **{name: value.get(name, 0) for name in NUMBERS[2:]}),
+                counts=Counts(
+                    records=value["records"], bytes=value["bytes"], **{name: value.get(name, 0) for name in NUMBERS[2:]}
+                ),
                 invalid_records=tuple(map(InvalidRecord.model_validate, value.get("invalidRecords", ()))),
                 schemas=tuple(map(Schemas.read, value.get("schemas", [value]))),
                 successor=value.get("successor"),

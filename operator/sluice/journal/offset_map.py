@@ -195,7 +195,7 @@ class _PageSearch:
         return later_search if later else None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _MapLog:
     """The offsets ``[start, end)`` of one partition of the map. An open transaction may follow them."""
 
@@ -298,4 +298,14 @@ async def _open_logs(admin: KafkaAdmin, shards: Iterable[int]) -> list[_MapLog]:
     # In this order, a transaction that ends between the two requests still counts as open.
     stable = await admin.stable_offsets(places, topics)
     ends = await admin.latest_offsets(places, topics)
-    return [_MapLog(admin, topics, at, starts[at], stable[at], stable[at] < ends[at]) for at in places]
+    return [
+        _MapLog(
+            admin=admin,
+            topics=topics,
+            place=at,
+            start=starts[at],
+            end=stable[at],
+            has_open_transaction=stable[at] < ends[at],
+        )
+        for at in places
+    ]

@@ -67,15 +67,15 @@ def _parse_position(at: OffsetAndMetadata) -> CommittedPosition:
     owner = position_owner(at.metadata)
     transaction = transaction_of(at.metadata)
     return CommittedPosition(
-        at.offset,
-        counts,
-        pause,
-        owner,
-        transaction,
-        at.leader_epoch,
-        bookmarks_of(at.metadata),
-        note_of(at.metadata),
-        handled_of(at.metadata),
+        offset=at.offset,
+        counts=counts,
+        pause=pause,
+        owner=owner,
+        transaction=transaction,
+        leader_epoch=at.leader_epoch,
+        bookmarks=bookmarks_of(at.metadata),
+        note=note_of(at.metadata),
+        handled=handled_of(at.metadata),
     )
 
 
@@ -131,7 +131,7 @@ async def commit_starts(
             transactions = await become_worker(shard)
             present = await read_positions(admin, run)
             missing = {
-                place: Position(start, NOTHING, inherited_producers.get(place, frozenset()))
+                place: Position(offset=start, counts=NOTHING, producers=inherited_producers.get(place, frozenset()))
                 async for place, start in iterate_cooperatively(starts.items())
                 if place not in present or present[place].offset < start
             }
@@ -161,7 +161,9 @@ async def reset_positions(
         fenced = [await become(shard) for shard in range(shards)]
         for shard, offsets in starts.items():
             transactions = fenced[shard]
-            await transactions.commit_positions({at: Position(start, NOTHING) for at, start in offsets.items()})
+            await transactions.commit_positions(
+                {at: Position(offset=start, counts=NOTHING) for at, start in offsets.items()}
+            )
             fence()
             await transactions.end()
             # Wait until the commit is visible: an earlier read would take the positions for lost.
@@ -298,7 +300,9 @@ async def _as_worker(
 
 async def commit_positions(admin: KafkaAdmin, group: str, positions: Mapping[TopicPartition, int]) -> None:
     """Commit a replay's start offsets with zero counts, without fencing: only safe while no other writer runs."""
-    await recommit_positions(admin, group, {place: CommittedPosition(offset) for place, offset in positions.items()})
+    await recommit_positions(
+        admin, group, {place: CommittedPosition(offset=offset) for place, offset in positions.items()}
+    )
 
 
 async def recommit_positions(

@@ -49,7 +49,7 @@ class RewindState(StrEnum):
     UNDONE = "undone"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RewindEntry:
     """One stage of a Rewind in the ledger topic, written by the ReplayJob ``uid``. No ``plan`` if cancelled early.
 
@@ -81,7 +81,14 @@ class RewindEntry:
         value: dict[str, Any] = json.loads(text)
         try:
             plan = None if value["rewind"] is None else _parse_plan(value["rewind"])
-            return cls(key, RewindState(value["state"]), value["uid"], plan, value["at"], value.get("specHash"))
+            return cls(
+                key=key,
+                state=RewindState(value["state"]),
+                uid=value["uid"],
+                plan=plan,
+                at=value["at"],
+                spec_hash=value.get("specHash"),
+            )
         except KeyError as error:
             raise ValueError(f"ledger entry {key} is missing the field {error}") from error
 

@@ -36,7 +36,7 @@ def transactional_id(prefix: str, shard: int) -> str:
     return f"{prefix}-{shard}"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Position:
     """A replay's committed offset in a source partition, with the metadata that is committed with it.
 
@@ -94,17 +94,17 @@ class Position:
         by = ProducerIdentity.read(transaction_of(metadata))
         pause, event = pause_of(metadata), event_time_of(metadata)
         return cls(
-            offset,
-            counts,
-            producers,
-            pause,
-            event,
-            owner,
-            by,
-            leader_epoch,
-            bookmarks_of(metadata),
-            note_of(metadata),
-            handled_of(metadata),
+            offset=offset,
+            counts=counts,
+            producers=producers,
+            pause=pause,
+            event=event,
+            owner=owner,
+            committed_in=by,
+            leader_epoch=leader_epoch,
+            bookmarks=bookmarks_of(metadata),
+            note=note_of(metadata),
+            handled=handled_of(metadata),
         )
 
 

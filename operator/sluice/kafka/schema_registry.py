@@ -87,7 +87,9 @@ class RegistryAccess:
 @lru_cache(32)
 def _make_tls(access: RegistryAccess) -> ssl.SSLContext:
     try:
-        return ConnectionSettings((), True, access.ca_pem, access.cert_pem, access.key_pem).ssl_context()
+        return ConnectionSettings(
+            bootstrap_servers=(), tls=True, ca_pem=access.ca_pem, cert_pem=access.cert_pem, key_pem=access.key_pem
+        ).ssl_context()
     except KafkaUnreachableError as error:
         raise RegistryDownError(f"can't be queried, because {error.message}") from None
 
@@ -402,7 +404,7 @@ class RegistryClient:
     @staticmethod
     def _parse(subject: str, answer: Any) -> RegisteredVersion:
         try:
-            text = SchemaText(_FORMATS[answer.get("schemaType") or "AVRO"], str(answer["schema"]))
+            text = SchemaText(format=_FORMATS[answer.get("schemaType") or "AVRO"], definition=str(answer["schema"]))
             guid = answer["guid"].lower() if answer.get("guid") else None
             references = [
                 (str(r["name"]), str(r["subject"]), int(r["version"])) for r in answer.get("references") or ()

@@ -32,7 +32,7 @@ TLS runs over it, from the client to the broker.
 """
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ConnectionSettings:
     """Addresses and credentials of a cluster. Secrets are not in its ``repr``.
 

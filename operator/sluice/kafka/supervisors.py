@@ -63,12 +63,12 @@ class SupervisorClient:
         try:
             return [
                 StrayFolder(
-                    str(folder["name"]),
-                    str(folder["topic"]),
-                    int(folder["partition"]),
-                    str(folder["topicId"]),
-                    int(folder["bytes"]),
-                    _read_evidence(folder),
+                    name=str(folder["name"]),
+                    topic=str(folder["topic"]),
+                    partition=int(folder["partition"]),
+                    topic_id=str(folder["topicId"]),
+                    size_bytes=int(folder["bytes"]),
+                    evidence=_read_evidence(folder),
                 )
                 for folder in answer
             ]

@@ -34,7 +34,9 @@ async def shake_hands(host: str, port: int, cert_pem: str, key_pem: str) -> Hand
     The listener's certificate isn't verified: the caller compares it with the one that it expects, and an expired one
     is an answer too. Nothing secret is sent. With TLS 1.3, only a request shows that the client was accepted.
     """
-    context = ConnectionSettings((), tls=True, cert_pem=cert_pem, key_pem=key_pem).ssl_context(verify=False)
+    context = ConnectionSettings(bootstrap_servers=(), tls=True, cert_pem=cert_pem, key_pem=key_pem).ssl_context(
+        verify=False
+    )
     certificate = None
     try:
         async with asyncio.timeout(_SECONDS):

@@ -36,7 +36,7 @@ _MSK_HOST: Final = re.compile(
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClientCredentials:
     """Fetches tokens by OAuth's client credentials grant (RFC 6749). ``ca_pem`` replaces the system's CAs."""
 

@@ -67,7 +67,7 @@ class ClientKeystore:
     password: str = field(repr=False)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClientAccess:
     """A user's connection settings: addresses, trusted CA, and credentials (a certificate or a password).
 

@@ -8,7 +8,7 @@ from sluice.api.cluster import NodePool, Role
 from sluice.manifests import labels, names
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Node:
     """A Kafka node that Sluice runs.
 

@@ -20,7 +20,7 @@ _KEPT: Final = ("name", "namespace", "labels", "ownerReferences")
 _TLS_VOLUME: Final = "tls"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PreviousRevision:
     """A node's revision before its upgrade at ``since``, and whether the node worked and lagged then."""
 
@@ -54,7 +54,12 @@ def previous_revision(stateful_set: Mapping[str, Any]) -> PreviousRevision | Non
         since = datetime.fromisoformat(read["since"])
         template = dict(read["template"])
         return PreviousRevision(
-            since, read["design"], read["origin"], template, read.get("worked", True), read.get("lagged", False)
+            since=since,
+            design=read["design"],
+            origin=read["origin"],
+            template=template,
+            worked=read.get("worked", True),
+            lagged=read.get("lagged", False),
         )
     except ValueError, KeyError, TypeError:
         return None  # a damaged annotation allows no rollback, as for a new node
@@ -70,7 +75,9 @@ def upgraded_revision(
     and ``worked`` and ``lagged`` describe the node's health before it.
     """
     origin = _annotation(present, labels.ORIGIN_ANNOTATION)
-    proven = previous_revision(present) or PreviousRevision(since, design_of(present), origin, _template(present))
+    proven = previous_revision(present) or PreviousRevision(
+        since=since, design=design_of(present), origin=origin, template=_template(present)
+    )
     kept = {
         "since": since.isoformat(),
         "design": proven.design,

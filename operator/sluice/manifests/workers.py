@@ -51,7 +51,7 @@ _TOLERATED_SECONDS: Final = 30
 _LOST_NODE_TAINTS: Final = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class WorkerObjects:
     """Names of the workers' objects. They contain the owner's UID, so an owner that is created again gets new ones.
 

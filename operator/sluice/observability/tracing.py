@@ -40,7 +40,7 @@ class ReplayTrace(NamedTuple):
         return cls(digest[:32], digest[32:48])
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class FinishedSpan:
     """A span, with times in Unix seconds. Without a ``trace`` it is a trace of its own.
 

@@ -71,7 +71,7 @@ MAX_TOPIC_NAME: Final = 249
 """Kafka's limit, which leaves room for a log folder's suffix."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClusterView:
     """The other objects that admission needs in order to validate an object."""
 

@@ -17,7 +17,7 @@ _LONGEST_CHAIN: Final = 10
 """Java refuses longer ones."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ParsedCertificate:
     """The fields of an X.509 certificate that decide whether Kafka and its clients accept it.
 

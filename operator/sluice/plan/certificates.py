@@ -23,7 +23,7 @@ _RENEW_AT: Final = 2 / 3
 """Share of its lifetime after which a certificate is renewed."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class CertificateFacts:
     """Facts of an existing certificate. ``names``: DNS names and IP addresses that it is valid for."""
 

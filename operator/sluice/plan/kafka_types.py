@@ -31,7 +31,7 @@ class Broker:
     fenced: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterDescription:
     """A cluster's identity and brokers. In KRaft ``controller_id`` is only a broker that forwards to the controller.
 
@@ -105,7 +105,7 @@ class QuorumDescription:
         return max(0, end - replica.log_end_offset)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PartitionDescription:
     """A partition's placement; ``leader`` is None while there is none."""
 
@@ -117,7 +117,7 @@ class PartitionDescription:
     offline: tuple[int, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderCandidates:
     """The leader of a partition, and the replicas that could become leader (KIP-966).
 
@@ -227,7 +227,7 @@ class GroupMember:
     host: str
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ProducerState:
     """An active producer of a partition; ``transaction_start`` is None when no transaction is open.
 

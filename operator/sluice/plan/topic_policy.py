@@ -15,7 +15,7 @@ from sluice.plan.approval import policy_approvals
 from sluice.plan.ownership import find_owners, has_in_kafka, name_in_kafka
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TopicPolicy:
     """The demands that one object makes for a topic. If several objects make demands, all of them apply.
 

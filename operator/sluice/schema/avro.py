@@ -85,7 +85,10 @@ class AvroSchema:
     def describe_conversion(self, writer: AvroSchema) -> MigrationChanges:
         """The effects of `make_converter` on ``writer``'s values. Raises a ValueError if the two are too complex."""
         found = AvroResolution(self._type, writer._type, migrates=True)
-        differences = [SchemaDifference(finding.verdict, finding.where, finding.reason) for finding in found.findings]
+        differences = [
+            SchemaDifference(verdict=finding.verdict, field=finding.where, reason=finding.reason)
+            for finding in found.findings
+        ]
         return MigrationChanges(differences, found.dropped, found.defaulted, found.converted)
 
     def encode(self, value: Any, encoder: type[AvroEncoder] = AvroEncoder) -> bytes:
@@ -97,12 +100,18 @@ class AvroSchema:
         try:
             findings = AvroResolution(self._type, writer._type).findings
         except ValueError as error:
-            return [SchemaDifference(ChangeVerdict.UNKNOWN, self._type.where or "the top level", str(error))]
+            return [
+                SchemaDifference(
+                    verdict=ChangeVerdict.UNKNOWN, field=self._type.where or "the top level", reason=str(error)
+                )
+            ]
         differences = []
         for number, finding in enumerate(sorted(findings, key=lambda found: list(ChangeVerdict).index(found.verdict))):
             is_shown = finding.verdict is ChangeVerdict.BREAKING and number < _MOST_EXAMPLES
             example = build_example(finding.path, finding.value) if is_shown else None
-            differences.append(SchemaDifference(finding.verdict, finding.where, finding.reason, example))
+            differences.append(
+                SchemaDifference(verdict=finding.verdict, field=finding.where, reason=finding.reason, example=example)
+            )
         return differences
 
 
@@ -121,4 +130,4 @@ def _make_plan(
     try:
         return AvroPlan(AvroResolution(reader, writer, fields, migrates=migrates).root, result)
     except ValueError as error:
-        return AvroPlan(AvroStep(AvroOp.FAIL, reason=str(error)), result)
+        return AvroPlan(AvroStep(op=AvroOp.FAIL, reason=str(error)), result)

@@ -45,7 +45,7 @@ _CODES: Final = 16
 _HEAD: Final = 4
 
 
-@dataclass(eq=False, slots=True)
+@dataclass(eq=False, slots=True, kw_only=True)
 class AvroStep:
     """One step of a plan. ``reason`` says why a value fails it, and ``where`` its place in the schema."""
 

@@ -32,7 +32,7 @@ _INT_BYTES: Final = 5
 _LONG_BYTES: Final = 10
 _MOST_STEPS: Final = 500_000
 _LOGICAL: Final = "it doesn't match its logicalType"
-_KEY: Final = AvroType("string", "string", "")
+_KEY: Final = AvroType(kind="string", name="string", where="")
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,11 +92,13 @@ class AvroResolution:
                 self._resolve(reader, path.enter(part), where, is_top, counts[_shorten(part)] > 1)
                 for part in writer.parts
             ]
-            return AvroStep(AvroOp.SWITCH, where, _LONG_BYTES, children=branches, reason="a union has no such branch")
+            return AvroStep(
+                op=AvroOp.SWITCH, where=where, size=_LONG_BYTES, children=branches, reason="a union has no such branch"
+            )
         if reader is None:
             # Any bytes of this length are valid, so they are skipped.
             if writer.extent is not None:
-                return AvroStep(AvroOp.TEXT, where, writer.extent)
+                return AvroStep(op=AvroOp.TEXT, where=where, size=writer.extent)
             return self._resolve_matching(None, path, where, False)
         index = self._choose_branch(reader, writer, has_namesake)
         if index is None:
@@ -104,7 +106,7 @@ class AvroResolution:
         if reader.kind != "union":
             return self._resolve_matching(reader, path, where, is_top and self._kept is not None)
         branch = self._resolve_matching(reader.parts[index], path, where, False)
-        return AvroStep(AvroOp.SEQUENCE, children=[_constant(encode_number(index)), branch])
+        return AvroStep(op=AvroOp.SEQUENCE, children=[_constant(encode_number(index)), branch])
 
     def _choose_branch(self, reader: AvroType, writer: AvroType, has_namesake: bool) -> int | None:
         """Return the index of the reader's branch for the writer's type, or None. A non-union is its own branch 0.
@@ -137,15 +139,21 @@ class AvroResolution:
             item = self._resolve(reader and reader.parts[0], path.enter(writer.parts[0]), f"{where}[]")
             if writer.kind == "map":
                 key = self._resolve_scalar(reader and _KEY, ValuePath(_KEY), where)
-                item = AvroStep(AvroOp.SEQUENCE, children=[key, item])
+                item = AvroStep(op=AvroOp.SEQUENCE, children=[key, item])
             # If an array is only validated, items of a fixed length don't have to be read one by one.
             extent = None if reader or writer.kind == "map" else writer.parts[0].extent
-            return AvroStep(AvroOp.BLOCKS, where, PREFIXED if extent is None else extent, output, [item])
+            return AvroStep(
+                op=AvroOp.BLOCKS,
+                where=where,
+                size=PREFIXED if extent is None else extent,
+                output=output,
+                children=[item],
+            )
         if writer.kind not in ("record", "enum"):
             return self._resolve_scalar(reader, path, where)
         # The step is cached while it is still empty, because a record may contain itself.
         if (reader, writer, is_cut) not in self._named:
-            step = self._named[reader, writer, is_cut] = AvroStep(AvroOp.SEQUENCE, where)
+            step = self._named[reader, writer, is_cut] = AvroStep(op=AvroOp.SEQUENCE, where=where)
             if writer.kind == "enum":
                 self._fill_enum(step, reader, path)
             else:
@@ -279,12 +287,20 @@ class AvroResolution:
         checks = []
         # A time of day must be less than one day.
         if reader.day or writer.day:
-            checks.append(AvroStep(AvroOp.BELOW, where, NANOS_IN["date"] // old, reason=_LOGICAL))
+            checks.append(AvroStep(op=AvroOp.BELOW, where=where, size=NANOS_IN["date"] // old, reason=_LOGICAL))
         size = _INT_BYTES if writer.kind == "int" else _LONG_BYTES
         factor = old // new or 1
         divisor = new // old or 1
         scale = array("q", [factor, divisor]).tobytes()
-        return AvroStep(AvroOp.RESCALE, where, size, AvroOutput.SAME, checks, scale, reason)
+        return AvroStep(
+            op=AvroOp.RESCALE,
+            where=where,
+            size=size,
+            output=AvroOutput.SAME,
+            children=checks,
+            data=scale,
+            reason=reason,
+        )
 
     def _compare_scalars(self, reader: AvroType, path: ValuePath, where: str) -> AvroStep | None:
         """Report how two scalars differ. Returns the step that fails, if no value may pass."""
@@ -320,7 +336,7 @@ class AvroResolution:
 
     def _fail(self, where: str, reason: str, path: ValuePath, value: Any = ANY_VALUE) -> AvroStep:
         self._report(ChangeVerdict.BREAKING, where, reason, path, value)
-        return AvroStep(AvroOp.FAIL, where, reason=reason)
+        return AvroStep(op=AvroOp.FAIL, where=where, reason=reason)
 
     def _report(self, verdict: ChangeVerdict, where: str, reason: str, path: ValuePath, value: Any = ANY_VALUE) -> None:
         self._count(len(reason) // 32)
@@ -333,7 +349,7 @@ class AvroResolution:
 
 
 def _constant(data: bytes) -> AvroStep:
-    return AvroStep(AvroOp.CONSTANT, size=len(data), data=data)
+    return AvroStep(op=AvroOp.CONSTANT, size=len(data), data=data)
 
 
 def _shorten(of: AvroType) -> tuple[str, str]:
@@ -390,18 +406,18 @@ def _choose_output(reader: AvroType, writer: AvroType) -> AvroOutput:
 def _make_scalar_step(writer: AvroType, where: str, output: AvroOutput, checks: list[AvroStep]) -> AvroStep:
     """The step that reads a scalar of the writer."""
     if writer.kind == "boolean":
-        return AvroStep(AvroOp.BOOLEAN, where, 0, output, reason="a boolean is neither 0 nor 1")
+        return AvroStep(op=AvroOp.BOOLEAN, where=where, size=0, output=output, reason="a boolean is neither 0 nor 1")
     if writer.kind == "int":
-        return AvroStep(AvroOp.NUMBER, where, _INT_BYTES, output, checks)
+        return AvroStep(op=AvroOp.NUMBER, where=where, size=_INT_BYTES, output=output, children=checks)
     if writer.kind == "long":
-        return AvroStep(AvroOp.NUMBER, where, _LONG_BYTES, output, checks)
+        return AvroStep(op=AvroOp.NUMBER, where=where, size=_LONG_BYTES, output=output, children=checks)
     if writer.is_bare:
         size = REST
     elif writer.kind in ("bytes", "string"):
         size = PREFIXED
     else:
         size = writer.size if writer.extent is None else writer.extent
-    return AvroStep(AvroOp.TEXT, where, size, output, checks)
+    return AvroStep(op=AvroOp.TEXT, where=where, size=size, output=output, children=checks)
 
 
 def _pair_renamed(added: list[AvroField], dropped: list[AvroField]) -> dict[str, str]:
@@ -437,15 +453,15 @@ def _match_fields(wanted: list[AvroField], written: list[AvroField]) -> dict[str
 def _list_checks(scalar: AvroType, where: str) -> list[AvroStep]:
     """The steps that test a scalar's content."""
     if scalar.day:
-        return [AvroStep(AvroOp.BELOW, where, scalar.day, reason=_LOGICAL)]
+        return [AvroStep(op=AvroOp.BELOW, where=where, size=scalar.day, reason=_LOGICAL)]
     if scalar.precision:
         most = encode_unscaled(10**scalar.precision - 1)
         bounds = most + encode_unscaled(1 - 10**scalar.precision, len(most))
-        return [AvroStep(AvroOp.DIGITS, where, len(most), data=bounds, reason=_LOGICAL)]
+        return [AvroStep(op=AvroOp.DIGITS, where=where, size=len(most), data=bounds, reason=_LOGICAL)]
     if scalar.kind != "string":
         return []
-    uuid = [AvroStep(AvroOp.UUID, where, reason=_LOGICAL)] if scalar.logical else []
-    return [AvroStep(AvroOp.UTF8, where, reason="a string isn't UTF-8"), *uuid]
+    uuid = [AvroStep(op=AvroOp.UUID, where=where, reason=_LOGICAL)] if scalar.logical else []
+    return [AvroStep(op=AvroOp.UTF8, where=where, reason="a string isn't UTF-8"), *uuid]
 
 
 def _find_excess(reader: AvroType, writer: AvroType) -> int | str | None:

@@ -40,7 +40,7 @@ class AvroField:
     default: Any
 
 
-@dataclass(eq=False, repr=False, slots=True)
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
 class AvroType:
     """One type of an Avro schema. Records may contain themselves, and be chained deeper than Python nests calls.
 
@@ -156,7 +156,7 @@ class _Parser:
                 if part not in node:
                     raise place.fault(f'the type "{kind}" needs "{part}"')
                 inner = self.type_of(node[part], place.within(f"{place.where}[]"))
-                return AvroType(kind, kind, place.where, parts=[inner])
+                return AvroType(kind=kind, name=kind, where=place.where, parts=[inner])
             case str():
                 named = self._named(kind, place)
                 return named if named.is_named else _add_meaning(named, node)
@@ -165,7 +165,7 @@ class _Parser:
 
     def _named(self, name: str, place: _Place) -> AvroType:
         if name in _PRIMITIVES:
-            return AvroType(name, name, place.where, extent=_EXTENTS.get(name))
+            return AvroType(kind=name, name=name, where=place.where, extent=_EXTENTS.get(name))
         full = place.qualify(name)
         if full not in self.defined:
             self._read_imports(name, full, place)
@@ -189,7 +189,7 @@ class _Parser:
             raise place.fault("a union can't contain a union")
         if twice := _find_duplicate(branch.name for branch in branches):
             raise place.fault(f"a union contains {twice} twice")
-        return AvroType("union", "union", place.where, parts=branches)
+        return AvroType(kind="union", name="union", where=place.where, parts=branches)
 
     def _define(self, node: dict[str, Any], place: _Place) -> AvroType:
         """Parse the definition of a record, enum or fixed type from its JSON ``node``, and add it to ``defined``.
@@ -214,7 +214,7 @@ class _Parser:
         place = replace(place, where=place.where or name)
         kind = "record" if node["type"] == "error" else node["type"]
         # The type is registered before its content is parsed, because a record may contain itself.
-        defined = self.defined[full] = AvroType(kind, full, place.where, _list_aliases(node))
+        defined = self.defined[full] = AvroType(kind=kind, name=full, where=place.where, aliases=_list_aliases(node))
         self._sources[full] = place.file, node
         add_content = {"record": self._add_fields, "enum": _add_symbols, "fixed": _add_size}[kind]
         add_content(defined, node, place)

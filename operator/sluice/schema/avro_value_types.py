@@ -56,7 +56,7 @@ def _describe(of: AvroType) -> Types:
         case "int" | "long":
             return INT_IN_UNIT.get(of.label, INT)
         case "enum":
-            return (ValueType(str, choices=tuple(of.symbols), names=tuple(of.symbols)),)
+            return (ValueType(kind=str, choices=tuple(of.symbols), names=tuple(of.symbols)),)
         case "record":
             return _describe_record(of)
     return _BY_KIND[of.kind]
@@ -72,7 +72,9 @@ def _describe_record(record: AvroType) -> Types:
 
     needed = frozenset(field.name for field in record.fields if field.default is NO_DEFAULT)
     names = tuple(fields)
-    return (ValueType(dict, fields=names, always_set=frozenset(names), without_default=needed, find_part=find_part),)
+    return (
+        ValueType(kind=dict, fields=names, always_set=frozenset(names), without_default=needed, find_part=find_part),
+    )
 
 
 def _describe_logical(avro_type: AvroType) -> Types:
@@ -80,10 +82,14 @@ def _describe_logical(avro_type: AvroType) -> Types:
     if avro_type.logical in ("uuid", "decimal"):
         return STRING if avro_type.logical == "uuid" else DOUBLE
     if avro_type.day:
-        return (ValueType(timedelta),)
+        return (ValueType(kind=timedelta),)
     if avro_type.logical != "date" and "timestamp" not in avro_type.logical:
         return ANY
     seconds = 86_400 if avro_type.logical == "date" else 1 / avro_type.per_second
     # A time beyond the years that a timestamp has is read as its number.
-    out_of_range = ValueType(int, allows=lambda count: not _FIRST_SECOND < count * seconds < _LAST_SECOND, is_rare=True)
-    return (ValueType(datetime),) if avro_type.logical.endswith("nanos") else (ValueType(datetime), out_of_range)
+    out_of_range = ValueType(
+        kind=int, allows=lambda count: not _FIRST_SECOND < count * seconds < _LAST_SECOND, is_rare=True
+    )
+    return (
+        (ValueType(kind=datetime),) if avro_type.logical.endswith("nanos") else (ValueType(kind=datetime), out_of_range)
+    )

@@ -43,7 +43,7 @@ class ChangeVerdict(StrEnum):
     NOTE = "Note"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class SchemaDifference:
     """A difference between a reader's and a writer's schema.
 

@@ -72,7 +72,12 @@ def compare_json_schemas(reader: JsonSchema, writer: JsonSchema) -> list[SchemaD
             if sum(each.verdict == ChangeVerdict.BREAKING for each in found.values()) == _MOST_DIFFERENCES:
                 break
     except UndecidedError, RecursionError, OverflowError, ReferencingError, ValueError:
-        found.setdefault(_TOP, SchemaDifference(ChangeVerdict.UNKNOWN, _TOP, "the schemas are too complex to compare"))
+        found.setdefault(
+            _TOP,
+            SchemaDifference(
+                verdict=ChangeVerdict.UNKNOWN, field=_TOP, reason="the schemas are too complex to compare"
+            ),
+        )
     return list(found.values())
 
 
@@ -100,15 +105,22 @@ def _find_differences(reader: JsonSchema, writer: JsonSchema) -> Iterator[Schema
             continue
         # Consumers would decode this field differently, although validators accept it.
         if found.doubt in search.unchecked:
-            yield SchemaDifference(ChangeVerdict.BREAKING, _TOP + found.doubt, search.unchecked[found.doubt])
+            yield SchemaDifference(
+                verdict=ChangeVerdict.BREAKING, field=_TOP + found.doubt, reason=search.unchecked[found.doubt]
+            )
             continue
         if found.doubt is None:
             _require_affordable(formulas, (read, written), found.value)
             if writer.validator.is_valid(found.value) and not reader.validator.is_valid(found.value):
                 yield from _describe_break(reader, found.value)
                 continue
-        yield SchemaDifference(ChangeVerdict.UNKNOWN, _TOP + (found.doubt or condition.field), _NO_PROOF)
-    yield from (SchemaDifference(ChangeVerdict.NOTE, _TOP + field, _NEW_PROPERTY) for field in search.assumed)
+        yield SchemaDifference(
+            verdict=ChangeVerdict.UNKNOWN, field=_TOP + (found.doubt or condition.field), reason=_NO_PROOF
+        )
+    yield from (
+        SchemaDifference(verdict=ChangeVerdict.NOTE, field=_TOP + field, reason=_NEW_PROPERTY)
+        for field in search.assumed
+    )
 
 
 def _list_conditions(formula: Formula, formulas: Formulas) -> list[Formula]:
@@ -132,4 +144,9 @@ def _describe_break(reader: JsonSchema, value: Any) -> Iterator[SchemaDifference
             path.append(error.kind.as_dict()["property"])
         field = _TOP + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in path)
         message = error.message if len(error.message) <= _LONGEST_QUOTE else "…" + error.message[-_LONGEST_QUOTE:]
-        yield SchemaDifference(ChangeVerdict.BREAKING, field, f"the consumer's schema rejects it: {message}", example)
+        yield SchemaDifference(
+            verdict=ChangeVerdict.BREAKING,
+            field=field,
+            reason=f"the consumer's schema rejects it: {message}",
+            example=example,
+        )

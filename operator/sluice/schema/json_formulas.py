@@ -83,7 +83,7 @@ class UndecidedError(Exception):
     """A comparison has used up its budget of steps."""
 
 
-@dataclass(eq=False, slots=True)
+@dataclass(eq=False, slots=True, kw_only=True)
 class Formula:
     """A condition on a JSON value. The module's docstring lists the operations.
 
@@ -174,7 +174,15 @@ class Formulas:
         if op == "enum":
             arg = {freeze_value(value): value for value in arg}
         shape = (op, frozenset(arg) if op == "enum" else arg, kinds, *(part.key for part in parts))
-        return Formula(op, arg, parts, kinds, self._keys.setdefault(shape, len(self._keys)), field, of_writer)
+        return Formula(
+            op=op,
+            arg=arg,
+            parts=parts,
+            kinds=kinds,
+            key=self._keys.setdefault(shape, len(self._keys)),
+            field=field,
+            of_writer=of_writer,
+        )
 
     def _split_one(self, formula: Formula, holds: bool) -> Formula:
         """Rewrite ``one`` with ``all``, ``any`` and ``not``.

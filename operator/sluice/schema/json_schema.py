@@ -46,7 +46,8 @@ import json, jsonschema_rs, orjson
 from sluice.schema.json_schema import JsonSchema, SchemaText
 set_limits()
 try:
-    JsonSchema(SchemaText("JSONSchema", *json.load(sys.stdin.buffer)), is_trial=True).validate(b"null")
+    definition, imports = json.load(sys.stdin.buffer)
+    JsonSchema(SchemaText(format="JSONSchema", definition=definition, imports=imports), is_trial=True).validate(b"null")
 except (ValueError, MemoryError) as error:
     sys.exit(isinstance(error, MemoryError))
 """

@@ -160,7 +160,11 @@ def describe_changes(reader: JsonPlace, writer: JsonPlace) -> MigrationChanges:
     seen = {(reader, writer)}
     for new, old, where in todo:  # the loop appends to this list
         if len(todo) > _MOST_PAIRS:
-            differences.append(SchemaDifference(ChangeVerdict.UNKNOWN, "", "the schemas are too complex to compare"))
+            differences.append(
+                SchemaDifference(
+                    verdict=ChangeVerdict.UNKNOWN, field="", reason="the schemas are too complex to compare"
+                )
+            )
             break
         _compare_place_units(new, old, where, differences, converted)
         if old.properties and new.properties:
@@ -185,7 +189,7 @@ def _compare_place_units(
             converted.append(f"{where} is converted from {old_unit} to {new_unit}")
         elif old_unit != new_unit:
             reason = f"{new_unit} can't represent every value of {old_unit}"
-            differences.append(SchemaDifference(ChangeVerdict.BREAKING, where, reason))
+            differences.append(SchemaDifference(verdict=ChangeVerdict.BREAKING, field=where, reason=reason))
 
 
 def _list_defaulted(new: JsonPlace, old: JsonPlace) -> list[str]:

@@ -64,7 +64,7 @@ def _find_changed_unit(place: str, read: list[_Subschema], written: list[_Subsch
         return None
     reason = f"{old[min(lost)]} would be read as {min(new.values())}, which changes the meaning of its values"
     is_converted = len(old) == len(new) == 1 and differ_only_in_size(*old, *new)
-    return SchemaDifference(ChangeVerdict.BREAKING, place, reason, is_converted=is_converted)
+    return SchemaDifference(verdict=ChangeVerdict.BREAKING, field=place, reason=reason, is_converted=is_converted)
 
 
 def _mentions_unit(schema: JsonSchema) -> bool:

@@ -63,9 +63,9 @@ def _describe(formulas: Formulas, formula: Formula) -> Types:
 
     strings = _find_allowed(formula, _read_strings, {})
     by_kind: dict[str, Types] = {
-        "object": (ValueType(dict, fields=fields, find_part=lambda name: find_part("object", name)),),
-        "array": (ValueType(list, find_part=lambda _: find_part("array", None)),),
-        "string": (ValueType(str, choices=None if strings is None else tuple(sorted(strings))),),
+        "object": (ValueType(kind=dict, fields=fields, find_part=lambda name: find_part("object", name)),),
+        "array": (ValueType(kind=list, find_part=lambda _: find_part("array", None)),),
+        "string": (ValueType(kind=str, choices=None if strings is None else tuple(sorted(strings))),),
         "boolean": BOOL,
         "null": NULL,
     }

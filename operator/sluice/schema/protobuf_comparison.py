@@ -139,7 +139,9 @@ class MessageComparison:
     def _add(
         self, verdict: ChangeVerdict, field: str, reason: str, example: str | None = None, *, is_ignored: bool = False
     ) -> None:
-        self.differences.append(SchemaDifference(verdict, field, reason, example, is_ignored=is_ignored))
+        self.differences.append(
+            SchemaDifference(verdict=verdict, field=field, reason=reason, example=example, is_ignored=is_ignored)
+        )
 
     def _break(self, writer: Any, path: _Path, reason: str, example: Any, test: _Test, name: str = "") -> None:
         """Record a breaking change in the writer's message ``writer``, or in its field ``name``.

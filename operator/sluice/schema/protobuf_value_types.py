@@ -25,8 +25,8 @@ from sluice.schema.value_types import (
 _WRAPPED: Final = {"Double": DOUBLE, "Float": FLOAT, "Bool": BOOL, "String": STRING, "Bytes": BYTES}
 _WRAPPED.update(dict.fromkeys(("Int64", "UInt64", "Int32", "UInt32"), INT))
 _WELL_KNOWN: Final[dict[str, Types]] = {
-    TIMESTAMP: (ValueType(datetime),),
-    DURATION: (ValueType(timedelta),),
+    TIMESTAMP: (ValueType(kind=datetime),),
+    DURATION: (ValueType(kind=timedelta),),
     **{f"google.protobuf.{name}": ANY for name in ("Any", "Struct", "Value", "ListValue")},
     **{f"google.protobuf.{name}Value": types for name, types in _WRAPPED.items()},
 }
@@ -46,7 +46,7 @@ def _describe_message(message: Any) -> Types:
     def find_part(name: str | None) -> Types:
         return ANY if name is None else _describe_field(fields[name]) if name in fields else ()
 
-    return (ValueType(dict, fields=tuple(fields), always_set=always_set, find_part=find_part),)
+    return (ValueType(kind=dict, fields=tuple(fields), always_set=always_set, find_part=find_part),)
 
 
 def _describe_field(field: Any) -> Types:

@@ -37,7 +37,7 @@ _BY_TARGET_KEY: Final = "schemaByTarget"
 _MAP_KEY: Final = "schemaMap"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Schema:
     """A topic's schema, as a worker gets it. The fields up to ``checks_formats`` describe the current version.
 
@@ -68,12 +68,12 @@ class Schema:
         """
         text, versions = make_text(spec), () if spec.versions is None else list_declared_versions(spec)
         return cls(
-            text.format,
-            text.definition,
-            spec.framing.value,
-            spec.schema_id,
-            text.imports,
-            text.message,
+            format=text.format,
+            definition=text.definition,
+            framing=spec.framing.value,
+            schema_id=spec.schema_id,
+            imports=text.imports,
+            message=text.message,
             checks_formats=text.checks_formats,
             versions=versions if spec.framing is Framing.CONFLUENT or keeps_earlier else versions[-1:],
             key_framing=spec.key_framing.value,
@@ -83,7 +83,12 @@ class Schema:
     def text(self) -> SchemaText:
         """The current version's text."""
         return SchemaText(
-            self.format, self.definition, self.imports, self.message, self.descriptors, self.checks_formats
+            format=self.format,
+            definition=self.definition,
+            imports=self.imports,
+            message=self.message,
+            descriptors=self.descriptors,
+            checks_formats=self.checks_formats,
         )
 
     @property
@@ -99,7 +104,9 @@ class Schema:
         if self.schema_id is not None:
             parts.append(self.schema_id)
         # A schema that sets no other fields is identified by these parts alone.
-        if self == Schema(*parts):
+        if self == Schema(
+            format=self.format, definition=self.definition, framing=self.framing, schema_id=self.schema_id
+        ):
             return content_hash(parts)
         # In a registry an id stands for its text, which the registry may have rewritten.
         includes_texts = self.registry is None
@@ -143,7 +150,9 @@ def _hash_text(text: SchemaText) -> str:
 @lru_cache(16)
 def _pack(schema: Schema) -> str | None:
     """The set fields after ``schema_id``, compressed. zlib would not see that long versions repeat each other."""
-    plain = asdict(Schema(schema.format, schema.definition, schema.framing, schema.schema_id))
+    plain = asdict(
+        Schema(format=schema.format, definition=schema.definition, framing=schema.framing, schema_id=schema.schema_id)
+    )
     added = {name: value for name, value in asdict(schema).items() if value != plain[name]}
     return b64encode(lzma.compress(json.dumps(added).encode(), preset=1)).decode() if added else None
 
@@ -160,7 +169,7 @@ def compile_schema(text: SchemaText) -> CompiledSchema:
     return compiled
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class VersionMapping:
     """A `SchemaMapping` of a plan, as a worker gets it. ``cel``: the expression, if ``by`` is that."""
 

@@ -14,7 +14,7 @@ _MOST_CHARACTERS: Final = 1_000_000
 _MOST_IMPORTS: Final = 100
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class SchemaText:
     """One version of a schema. ``imports``: pairs of a name by which ``definition`` refers to a file, and its text."""
 
@@ -62,7 +62,13 @@ def make_text(spec: TopicSchema, source: SchemaSource | None = None) -> SchemaTe
             files = files | shared
     imports = tuple(sorted(files.items()))
     message = own.message or spec.message
-    return SchemaText(spec.format.value, own.definition or "", imports, message, checks_formats=spec.check_formats)
+    return SchemaText(
+        format=spec.format.value,
+        definition=own.definition or "",
+        imports=imports,
+        message=message,
+        checks_formats=spec.check_formats,
+    )
 
 
 def list_declared_versions(spec: TopicSchema) -> tuple[SchemaVersion, ...]:

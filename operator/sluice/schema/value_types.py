@@ -20,7 +20,7 @@ _MODULES: Final = {"Avro": "avro_value_types", "JSONSchema": "json_value_types",
 _MOST_ALTERNATIVES: Final = 256
 
 
-@dataclass(frozen=True, eq=False, slots=True)
+@dataclass(frozen=True, eq=False, slots=True, kw_only=True)
 class ValueType:
     """One of the types that a value may have. The types of its parts are found when needed, since schemas recurse."""
 
@@ -52,15 +52,15 @@ class ValueType:
 Types = tuple[ValueType, ...]
 """The alternatives for a value."""
 
-ANY: Final[Types] = (ValueType(object),)
-NULL: Final[Types] = (ValueType(type(None)),)
-BOOL: Final[Types] = (ValueType(bool),)
-STRING: Final[Types] = (ValueType(str),)
-BYTES: Final[Types] = (ValueType(bytes),)
-INT: Final[Types] = (ValueType(int, allows=lambda number: float(number).is_integer(), words="a whole number"),)
+ANY: Final[Types] = (ValueType(kind=object),)
+NULL: Final[Types] = (ValueType(kind=type(None)),)
+BOOL: Final[Types] = (ValueType(kind=bool),)
+STRING: Final[Types] = (ValueType(kind=str),)
+BYTES: Final[Types] = (ValueType(kind=bytes),)
+INT: Final[Types] = (ValueType(kind=int, allows=lambda number: float(number).is_integer(), words="a whole number"),)
 INT_IN_UNIT: Final[dict[str, Types]] = {unit: (replace(INT[0], unit=unit),) for unit in NANOS_IN}
-DOUBLE: Final[Types] = (ValueType(float),)
-NUMBER: Final[Types] = (ValueType(int), *DOUBLE)
+DOUBLE: Final[Types] = (ValueType(kind=float),)
+NUMBER: Final[Types] = (ValueType(kind=int), *DOUBLE)
 
 
 def round_to_float(number: float) -> float | None:
@@ -72,7 +72,7 @@ def round_to_float(number: float) -> float | None:
 
 
 FLOAT: Final[Types] = (
-    ValueType(float, allows=lambda number: round_to_float(number) == float(number), words="a 32-bit float"),
+    ValueType(kind=float, allows=lambda number: round_to_float(number) == float(number), words="a 32-bit float"),
 )
 
 
@@ -89,12 +89,12 @@ def is_unknown(types: Types) -> bool:
 
 def make_list_type(items: Types) -> Types:
     """The type of a list of these items."""
-    return (ValueType(list, find_part=lambda _: items),)
+    return (ValueType(kind=list, find_part=lambda _: items),)
 
 
 def make_map_type(values: Types, key_kind: type = str) -> Types:
     """The type of a map with any keys of a kind."""
-    return (ValueType(dict, key_kind=key_kind, find_part=lambda _: values),)
+    return (ValueType(kind=dict, key_kind=key_kind, find_part=lambda _: values),)
 
 
 def find_value_types(text: SchemaText) -> Types:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
@@ -52,7 +52,7 @@ class KafkaAccesses:
             return None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class TopicRoute:
     """A source topic, where its records go, and under which topic's name positions are committed.
 
@@ -98,7 +98,7 @@ class Partitioning:
     fixed: tuple[tuple[int, int], ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Slice:
     """The range of one partition: offsets ``[start, end)`` of ``topic`` (an index of the routes) and who copies it.
 
@@ -118,6 +118,12 @@ class Slice:
         times = [] if self.from_ms is None and self.to_ms is None else [self.from_ms, self.to_ms]
         return [self.topic, self.partition, self.start, self.end, self.shard, *times]
 
+    @classmethod
+    def from_row(cls, row: Sequence[Any]) -> Slice:
+        """Read the result of `row`. Raises TypeError or ValueError if it is too short or too long."""
+        names = ("topic", "partition", "start", "end", "shard", "from_ms", "to_ms")
+        return cls(**dict(zip(names[: len(row)], row, strict=True)))
+
 
 @dataclass(frozen=True, slots=True)
 class ArchiveReading:
@@ -131,7 +137,7 @@ class ArchiveReading:
     commits: tuple[int, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class StandbyCopy:
     """Makes a restore's workers follow the archive generation ``timeline`` after the ends of their slices.
 
@@ -149,7 +155,7 @@ class StandbyCopy:
     tail_commit: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class WorkerLimits:
     """Bounds of the worker's work and memory."""
 
@@ -163,7 +169,7 @@ class WorkerLimits:
     stall_seconds: int = 300
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Assignment:
     """A whole replay; a worker does the slices of its shard. Times are Unix milliseconds, ``to_ms`` is exclusive."""
 
@@ -273,7 +279,7 @@ class Assignment:
                 "source": _access(value["source"]),
                 "target": _access(value["target"]),
                 "routes": tuple(TopicRoute.read(route) for route in value["routes"]),
-                "slices": tuple(Slice(*row) for row in value["slices"]),
+                "slices": tuple(Slice.from_row(row) for row in value["slices"]),
                 "left": tuple(value.get("left", ())),
                 "leader_epochs": tuple(value.get("leader_epochs", ())),
                 "compacted": tuple(value.get("compacted", ())),
@@ -328,12 +334,12 @@ def _standby(value: Mapping[str, Any] | None) -> StandbyCopy | None:
     if value is None:
         return None
     return StandbyCopy(
-        value["timeline"],
-        value["map_topic_id"],
-        tuple(value["commits"]),
-        tuple(value.get("state_routes", ())),
-        value.get("last_commit", 0),
-        value.get("tail_commit", 0),
+        timeline=value["timeline"],
+        map_topic_id=value["map_topic_id"],
+        commits=tuple(value["commits"]),
+        state_routes=tuple(value.get("state_routes", ())),
+        last_commit=value.get("last_commit", 0),
+        tail_commit=value.get("tail_commit", 0),
     )
 
 

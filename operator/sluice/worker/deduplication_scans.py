@@ -31,7 +31,7 @@ class ScanCallbacks:
     moved: Callable[[], None]
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, kw_only=True)
 class PartitionScan:
     """A scan of one partition from ``position`` to the end of ``selection``. ``take`` receives the records.
 

@@ -49,7 +49,14 @@ class SeenKeys:
         self, source: BatchSource, partitions: Sequence[PartitionCopy], watch: ScanCallbacks
     ) -> None:
         scans = [
-            PartitionScan(p.route.source_id, p.source, p.position, p.selection, keys.learn_range, follow=p.follow)
+            PartitionScan(
+                topic_id=p.route.source_id,
+                place=p.source,
+                position=p.position,
+                selection=p.selection,
+                take=keys.learn_range,
+                follow=p.follow,
+            )
             for p in partitions
             if (keys := self._deduplicators[p.source]).scans_range
         ]
@@ -75,9 +82,18 @@ class SeenKeys:
                 # The first scan skips records that are older than the replay's range, unless the rules need them.
                 start = await target.first_offset(place, None if deduplicator.scans_older else p.selection.from_ms)
                 start = end if start is None else start
-            selection = PartitionSelection(end, None, None, _ANY_SIZE, str(place))
+            selection = PartitionSelection(
+                end=end, from_ms=None, to_ms=None, max_batch_bytes=_ANY_SIZE, where=str(place)
+            )
             own = frozenset(deduplicator.own)
-            scan = PartitionScan(p.route.target_id, place, start, selection, deduplicator.learn_target, own)
+            scan = PartitionScan(
+                topic_id=p.route.target_id,
+                place=place,
+                position=start,
+                selection=selection,
+                take=deduplicator.learn_target,
+                without=own,
+            )
             scans.append((deduplicator, scan))
         try:
             await run_scans(target, [scan for _, scan in scans], self._limits, watch)

@@ -34,7 +34,7 @@ _SAMPLES_EACH: Final = 2
 """Sample records taken from one batch; few, so that samples come from all over the range."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class DryRunBatch:
     """A sampled batch of ``topic``, with its partition's range. ``met`` counts the sampled offsets that lay in it.
 
@@ -140,10 +140,19 @@ def _sample_batch(
     planned = OffsetRanges.between(sample.start, sample.end) - gaps
     offsets = max(1, planned.within(batch.base_offset, batch.next_offset).count)
     if batch.control or not batch.records:
-        return SampledBatch(offsets, 0, 0, 0, 0, batch.max_timestamp, sample.met), []
+        return SampledBatch(
+            offsets=offsets, records=0, taken=0, invalid=0, bytes=0, time_ms=batch.max_timestamp, met=sample.met
+        ), []
     rules = trial.rules[sample.topic]
     opener = BatchOpener(
-        sample.end, sample.from_ms, sample.to_ms, rules, _ANY, where, f"{sample.topic}/{sample.partition}", gaps=gaps
+        end=sample.end,
+        from_ms=sample.from_ms,
+        to_ms=sample.to_ms,
+        rules=rules,
+        limit=_ANY,
+        where=where,
+        source=f"{sample.topic}/{sample.partition}",
+        gaps=gaps,
     )
     columns, problems, taken = opener.opened(BatchColumns.of([batch]), sample.start)
     inside = (columns.offsets >= sample.start) & (columns.offsets < sample.end) & ~opener.find_in_gaps(columns.offsets)
@@ -156,7 +165,16 @@ def _sample_batch(
     latest = int(columns.timestamps[inside].max()) if records else batch.max_timestamp
     place = (sample.topic if len(trial.rules) > 1 else "", sample.partition)
     located = tuple((place, problem) for problem in problems)
-    return SampledBatch(offsets, records, len(chosen), invalid, size, latest, sample.met, located), shown
+    return SampledBatch(
+        offsets=offsets,
+        records=records,
+        taken=len(chosen),
+        invalid=invalid,
+        bytes=size,
+        time_ms=latest,
+        met=sample.met,
+        problems=located,
+    ), shown
 
 
 def _choose_records(

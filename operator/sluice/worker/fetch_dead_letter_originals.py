@@ -95,9 +95,17 @@ class _Pointers:
             await run_scans(self._target, scans, self._limits, self._watch)
 
     def _build_scan(self, place: TopicPartition, run: Ints) -> PartitionScan:
-        selection = PartitionSelection(int(run[-1]) + 1, None, None, _ANY_SIZE, str(place))
+        selection = PartitionSelection(
+            end=int(run[-1]) + 1, from_ms=None, to_ms=None, max_batch_bytes=_ANY_SIZE, where=str(place)
+        )
         take = partial(self._take, place, run)
-        return PartitionScan(self._originals.topic_ids[place.topic], place, int(run[0]), selection, take)
+        return PartitionScan(
+            topic_id=self._originals.topic_ids[place.topic],
+            place=place,
+            position=int(run[0]),
+            selection=selection,
+            take=take,
+        )
 
     def _take(self, place: TopicPartition, run: Ints, columns: RecordColumns, there: Mask) -> None:
         for index in np.nonzero(there & np.isin(columns.offsets, run))[0].tolist():
@@ -129,7 +137,16 @@ class PointerScans:
             if p.selection.routing is not None and (originals := p.selection.routing.originals) is not None:
                 originals.last = self._last[p.source]
                 topic_id, take = p.route.source_id, originals.learn
-                scans.append(PartitionScan(topic_id, p.source, p.position, p.selection, take, follow=p.follow))
+                scans.append(
+                    PartitionScan(
+                        topic_id=topic_id,
+                        place=p.source,
+                        position=p.position,
+                        selection=p.selection,
+                        take=take,
+                        follow=p.follow,
+                    )
+                )
         await resume_scans(source, scans, self._reached, self._limits, watch)
 
 

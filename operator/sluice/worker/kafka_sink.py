@@ -163,7 +163,7 @@ class BrokerLink(NamedTuple):
     number: int
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(slots=True, eq=False, kw_only=True)
 class TargetPartition:
     """The producer's state for one target partition in a session, shared by all sources that write to it."""
 
@@ -288,7 +288,9 @@ class KafkaSink:
     def _register(self, destination: BatchDestination) -> TargetPartition:
         place = destination.place
         if place not in self._destinations:
-            new = TargetPartition(place, kafka_uuid(destination.topic_id), needs_keys=place.topic in self._compacted)
+            new = TargetPartition(
+                place=place, topic_id=kafka_uuid(destination.topic_id), needs_keys=place.topic in self._compacted
+            )
             self._destinations[place] = self._destinations[new.topic_id, place.partition] = new
         return self._destinations[place]
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 MOST_MIGRATED: Final = 6
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class MigrationSample:
     """A value as JSON, and either what the migration makes of it or the ``reason`` that it is invalid."""
 
@@ -59,12 +59,21 @@ def sample_migration(
         for row in converted_rows[:2] + failed_rows[:1]:
             in_header = group.header is not None
             version, before = _decode(columns, row, source_versions.finder, in_header)
-            place = topic, partition, int(columns.offsets[row]), version
+            offset = int(columns.offsets[row])
             if row in violations:
-                yield MigrationSample(*place, before, reason=violations[row][0])
+                yield MigrationSample(
+                    topic=topic,
+                    partition=partition,
+                    offset=offset,
+                    version=version,
+                    before=before,
+                    reason=violations[row][0],
+                )
             else:
                 _, after = _decode(written, row, target_finder, in_header)
-                yield MigrationSample(*place, before, after)
+                yield MigrationSample(
+                    topic=topic, partition=partition, offset=offset, version=version, before=before, after=after
+                )
 
 
 def _decode(columns: RecordColumns, row: int, finder: VersionFinder, in_header: bool) -> tuple[int | None, str]:

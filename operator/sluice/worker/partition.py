@@ -238,12 +238,12 @@ class PartitionCopy(Outbox):
         reached = self.clock.reached(time.monotonic())
         epoch = self.selection.epochs.before(self.position)
         return Position(
-            self.position,
-            self.counts,
-            frozenset(own),
-            self.pause,
-            reached,
-            self.owner,
+            offset=self.position,
+            counts=self.counts,
+            producers=frozenset(own),
+            pause=self.pause,
+            event=reached,
+            owner=self.owner,
             leader_epoch=epoch,
             bookmarks=self.in_target,
             note=self.note,

@@ -68,7 +68,11 @@ class TransactionSpans:
             end = time.time()
             start = end - (time.monotonic() - began)
             attributes = {**self._attributes, **counts}
-            self._sender.send(FinishedSpan("transaction", start, end, attributes, error, self._trace))
+            self._sender.send(
+                FinishedSpan(
+                    name="transaction", start=start, end=end, attributes=attributes, error=error, trace=self._trace
+                )
+            )
 
     def _follow_file(self) -> None:
         try:

@@ -29,8 +29,10 @@ async def test_an_erased_record_cannot_be_decrypted_with_anything_in_the_locked_
     s3: S3Server, vault: VaultServer
 ) -> None:
     keys = {"AWS_ACCESS_KEY_ID": s3.access_key, "AWS_SECRET_ACCESS_KEY": s3.secret_key}
-    address = BucketAddress(f"s3://{s3.create_bucket(locked=True)}/main", s3.endpoint, s3.region, keys)
-    store, root_key = open_store(address, LOCK), VaultRootKey(VaultAddress(vault.address, token=vault.token))
+    address = BucketAddress(
+        url=f"s3://{s3.create_bucket(locked=True)}/main", endpoint=s3.endpoint, region=s3.region, credentials=keys
+    )
+    store, root_key = open_store(address, LOCK), VaultRootKey(VaultAddress(url=vault.address, token=vault.token))
     archive = await ArchiveBuilder.create(store, root_key, now_ms=START_MS - 1000 * DAY_MS)
     archive_id, customers = archive.repository.identity.archive_id, archive.add_topic("customers")
     archive.append(customers, 0, [(b"bob", b"stays"), (b"ann", b"goes")])
@@ -69,5 +71,5 @@ async def test_an_erased_record_cannot_be_decrypted_with_anything_in_the_locked_
     # A hold locks the new pack for longer, and an expiry tells what its locks keep.
     until = (await store.locked_until(chunk.pack.name) or 0) + DAY_MS
     assert await lock_commits(repository, [customers], 1, 1, until) == (1, [])
-    await repository.catalog.amend(ArchiveExpiry(2))
+    await repository.catalog.amend(ArchiveExpiry(first_commit=2))
     assert max([end or 0 async for end in delete_expired(repository, PackDeletion("today", {}))]) == until

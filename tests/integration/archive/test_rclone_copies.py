@@ -51,7 +51,9 @@ rclone() {{
 
 def open_prefix(s3: S3Server, bucket: str) -> ObjectStore:
     login = {"AWS_ACCESS_KEY_ID": s3.access_key, "AWS_SECRET_ACCESS_KEY": s3.secret_key}
-    return open_store(BucketAddress(f"s3://{bucket}/main", s3.endpoint, s3.region, login))
+    return open_store(
+        BucketAddress(url=f"s3://{bucket}/main", endpoint=s3.endpoint, region=s3.region, credentials=login)
+    )
 
 
 def configure_rclone(s3: S3Server) -> dict[str, str]:
@@ -266,7 +268,7 @@ class NightlyCopy:
         await keyrings.delete_previous()
 
     async def expire(self) -> None:
-        await self.archive.catalog.amend(ArchiveExpiry(3))
+        await self.archive.catalog.amend(ArchiveExpiry(first_commit=3))
         async for _ in delete_expired(self.archive.repository, PackDeletion("today", {})):
             pass
 

@@ -20,8 +20,8 @@ SLUICE = str(Path(sys.executable).with_name("sluice"))
 async def test_records_are_read_with_only_the_bucket_and_the_root_key(s3: S3Server, vault: VaultServer) -> None:
     url = f"s3://{s3.create_bucket()}/main"
     login = {"AWS_ACCESS_KEY_ID": s3.writer_access_key, "AWS_SECRET_ACCESS_KEY": s3.writer_secret_key}
-    store = open_store(BucketAddress(url, s3.endpoint, s3.region, login))
-    archive = await ArchiveBuilder.create(store, VaultRootKey(VaultAddress(vault.address, token=vault.token)))
+    store = open_store(BucketAddress(url=url, endpoint=s3.endpoint, region=s3.region, credentials=login))
+    archive = await ArchiveBuilder.create(store, VaultRootKey(VaultAddress(url=vault.address, token=vault.token)))
     orders, values = archive.add_topic("orders"), [f"{n:0500}" for n in range(3000)]  # more than a pipe holds
     archive.append(orders, 0, [(b"ann", b"erased"), *(value.encode() for value in values)])
     await archive.commit(point=True)

@@ -37,12 +37,14 @@ async def create_archive(here: World, s3: S3Server) -> FilledArchive:
     storage = {"url": url, "endpoint": s3.endpoint, "region": s3.region, "secretName": "bucket"}
     spec = {"topics": {"all": True}, "storage": storage, "encryption": {"secretName": "root"}, "keep": "30d"}
     await here.apply("Archive", "main", spec)
-    return await FilledArchive.create(open_store(BucketAddress(url, s3.endpoint, s3.region, keys)))
+    return await FilledArchive.create(
+        open_store(BucketAddress(url=url, endpoint=s3.endpoint, region=s3.region, credentials=keys))
+    )
 
 
 async def read_parts(kafka: KafkaCluster, topic: str, topic_id: str, *ends: int) -> list[list[NewChunk]]:
     """The chunks of partition 0 up to each end, from the end before."""
-    live = KafkaSource(BrokerConnections(lambda: ConnectionSettings((kafka.bootstrap,)), "source"))
+    live = KafkaSource(BrokerConnections(lambda: ConnectionSettings(bootstrap_servers=(kafka.bootstrap,)), "source"))
     try:
         await live.connect()
         await live.open([(topic, topic_id)])

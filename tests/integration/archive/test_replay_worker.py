@@ -68,10 +68,14 @@ def test_a_replay_continues_from_the_bucket_into_the_live_log_although_workers_a
 
     async def archive_and_grant() -> str:
         keys = {"AWS_ACCESS_KEY_ID": s3.access_key, "AWS_SECRET_ACCESS_KEY": s3.secret_key}
-        address = BucketAddress(f"s3://{s3.create_bucket(locked=True)}/main", s3.endpoint, s3.region, keys)
+        address = BucketAddress(
+            url=f"s3://{s3.create_bucket(locked=True)}/main", endpoint=s3.endpoint, region=s3.region, credentials=keys
+        )
         archive = await FilledArchive.create(open_store(address))
         live = KafkaSource(
-            BrokerConnections(lambda: ConnectionSettings(replay.plan.source.bootstrap_servers), "source")
+            BrokerConnections(
+                lambda: ConnectionSettings(bootstrap_servers=replay.plan.source.bootstrap_servers), "source"
+            )
         )
         try:
             await live.connect()
@@ -108,7 +112,16 @@ async def write_archive(
         WriterTopics.update(None, {topic_id: name}, [topic_id], keys, index_keys).to_bytes()
     )
     access, archive_id = KafkaAccess(tuple(kafka.bootstrap.split(","))), archive.identity.archive_id
-    plan = WriterAssignment("main", access, kafka.cluster_id, name, archive_id, 1, address.url, 86400)
+    plan = WriterAssignment(
+        name="main",
+        kafka=access,
+        kafka_id=kafka.cluster_id,
+        group=name,
+        archive_id=archive_id,
+        timeline=1,
+        url=address.url,
+        keep_seconds=86400,
+    )
     writer = ArchiveWriter(replace(plan, commit_seconds=0.2), folder, folder / "topics", lambda: open_store(address))
 
     async def has_all() -> bool:
@@ -134,7 +147,9 @@ def test_every_kind_of_replay_gives_the_same_records_from_the_archive_as_from_ka
     transaction(broker, source, range(20), commit=False)
     topic_id = on_kafka(broker, lambda admin: admin.describe_topics([source]))[source].id
     keys = {"AWS_ACCESS_KEY_ID": s3.access_key, "AWS_SECRET_ACCESS_KEY": s3.secret_key}
-    address = BucketAddress(f"s3://{s3.create_bucket()}/main", s3.endpoint, s3.region, keys)
+    address = BucketAddress(
+        url=f"s3://{s3.create_bucket()}/main", endpoint=s3.endpoint, region=s3.region, credentials=keys
+    )
 
     async def archive_and_grant() -> str:
         archive = await write_archive(broker, address, tmp_path, source, topic_id, [642, 600])
@@ -150,7 +165,11 @@ def test_every_kind_of_replay_gives_the_same_records_from_the_archive_as_from_ka
         "a range by time": {"from_ms": JANUARY_2013 + 100, "to_ms": JANUARY_2013 + 1300},
         "the latest of each key": {"rules": RecordRules(latest_per_key=True, mark="job")},
         "skip what is present": {"rules": RecordRules(skip_present=True, id_header="n")},
-        "validation": {"rules": RecordRules(values=ValueRule(Schema("JSONSchema", '{"type": "integer"}'), "Skip"))},
+        "validation": {
+            "rules": RecordRules(
+                values=ValueRule(Schema(format="JSONSchema", definition='{"type": "integer"}'), "Skip")
+            )
+        },
         "by key": {"partitioning": Partitioning(by_key=2)},
     }
 

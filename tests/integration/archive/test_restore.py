@@ -118,8 +118,10 @@ async def test_a_managed_and_an_external_cluster_are_restored_with_records_setti
     transaction(broker, topic, range(20), commit=True)
     fill(broker, topic, 2000, 2, start=2000)
     keys = {"AWS_ACCESS_KEY_ID": s3.access_key, "AWS_SECRET_ACCESS_KEY": s3.secret_key}
-    address = BucketAddress(f"s3://{s3.create_bucket(locked=True)}/main", s3.endpoint, s3.region, keys)
-    admin = KafkaAdmin(ConnectionSettings((broker.bootstrap,)))
+    address = BucketAddress(
+        url=f"s3://{s3.create_bucket(locked=True)}/main", endpoint=s3.endpoint, region=s3.region, credentials=keys
+    )
+    admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(broker.bootstrap,)))
     try:
         offsets = {TopicPartition(topic, n): offset for n, offset in OFFSETS.items()}
         of_streams = {TopicPartition(topic, 0): encode_streams_metadata(5000, {"windows": 4000})}

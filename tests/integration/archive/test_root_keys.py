@@ -29,7 +29,7 @@ def root(request: pytest.FixtureRequest) -> RootKey:
     vault = request.getfixturevalue("vault")
     vault.request("PUT", "sys/policies/acl/archive", {"policy": POLICY})  # the manual's
     token = vault.request("POST", "auth/token/create", {"policies": ["archive"]})["auth"]["client_token"]
-    return VaultRootKey(VaultAddress(f"{vault.address}/", token=f"{token}\n"))
+    return VaultRootKey(VaultAddress(url=f"{vault.address}/", token=f"{token}\n"))
 
 
 async def create_archive_key(root: RootKey) -> str:
@@ -106,7 +106,7 @@ async def test_a_copy_of_the_bucket_cannot_be_decrypted_after_the_key_for_a_day_
 async def test_vaults_administrator_cannot_undo_a_key_destruction_that_was_interrupted_and_resumed(
     vault: VaultServer,
 ) -> None:
-    root = VaultRootKey(VaultAddress(vault.address, token=vault.token))
+    root = VaultRootKey(VaultAddress(url=vault.address, token=vault.token))
     archive_id = await create_archive_key(root)
     config = f"transit/keys/sluice-{archive_id}/config"
     await root.rotate(archive_id)
@@ -119,7 +119,7 @@ async def test_vaults_administrator_cannot_undo_a_key_destruction_that_was_inter
 async def test_a_backup_taken_after_a_rotation_decrypts_keyrings_before_and_after_the_key_destruction(
     vault: VaultServer,
 ) -> None:
-    root, bucket = VaultRootKey(VaultAddress(vault.address, token=vault.token)), MemoryBucket()
+    root, bucket = VaultRootKey(VaultAddress(url=vault.address, token=vault.token)), MemoryBucket()
     keyrings = Keyrings(bucket.open(), archive_id := secrets.token_hex(16), root)
     await keyrings.create()
     vault.request(
@@ -129,7 +129,11 @@ async def test_a_backup_taken_after_a_rotation_decrypts_keyrings_before_and_afte
     def back_up(prefix: str) -> Keyrings:
         backup = vault.request("GET", f"transit/backup/sluice-{archive_id}")["data"]["backup"]
         vault.request("POST", f"transit/restore/{prefix}-{archive_id}", {"backup": backup})
-        return Keyrings(bucket.open(), archive_id, VaultRootKey(VaultAddress(vault.address, prefix, token=vault.token)))
+        return Keyrings(
+            bucket.open(),
+            archive_id,
+            VaultRootKey(VaultAddress(url=vault.address, key_prefix=prefix, token=vault.token)),
+        )
 
     before, version, after = back_up("before"), await root.rotate(archive_id), back_up("after")
     keys = await keyrings.ensure(["t"], ["2027-01-30"])
@@ -142,8 +146,8 @@ async def test_a_backup_taken_after_a_rotation_decrypts_keyrings_before_and_afte
 
 async def test_a_wrong_vault_token_or_mount_is_reported_with_a_solution(vault: VaultServer) -> None:
     for address, remedy in (
-        (VaultAddress(vault.address, token="mistyped"), "Renew the token"),
-        (VaultAddress(vault.address, token=vault.token, mount="other"), "transit engine's mount"),
+        (VaultAddress(url=vault.address, token="mistyped"), "Renew the token"),
+        (VaultAddress(url=vault.address, token=vault.token, mount="other"), "transit engine's mount"),
     ):
         with pytest.raises(ArchiveKeyError, match=remedy) as refused:
             await create_archive_key(VaultRootKey(address))

@@ -383,7 +383,7 @@ async def test_azure_errors_report_a_missing_container_and_a_wrong_key(request: 
         (azurite.create_container(), "AAAA", "credentials"),
     ):
         keys = {"AZURE_STORAGE_ACCOUNT": azurite.account, "AZURE_STORAGE_KEY": key}
-        store = open_store(BucketAddress(f"az://{name}/main", azurite.endpoint, credentials=keys))
+        store = open_store(BucketAddress(url=f"az://{name}/main", endpoint=azurite.endpoint, credentials=keys))
         for asked in (check_bucket(store), store.get("a")):
             with pytest.raises(BucketRefusedError, match=cause):
                 await asked

@@ -42,9 +42,18 @@ class WriterProcesses:
         access = KafkaAccess(tuple(kafka.bootstrap_of("TLS").split(",")), tls=True)
         url = f"s3://{s3.create_bucket()}/main"
         assignment = WriterAssignment(
-            "main", access, kafka.cluster_id, self.group, ARCHIVE_ID, 1, url, 86400, s3.endpoint, s3.region,
+            name="main",
+            kafka=access,
+            kafka_id=kafka.cluster_id,
+            group=self.group,
+            archive_id=ARCHIVE_ID,
+            timeline=1,
+            url=url,
+            keep_seconds=86400,
+            endpoint=s3.endpoint,
+            region=s3.region,
             commit_seconds=0.5,
-        )  # fmt: skip
+        )
         pair = kafka.certificate("archive")
         (folder / "bucket").mkdir()
         files = {

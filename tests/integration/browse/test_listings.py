@@ -199,7 +199,7 @@ async def test_listings_combine_what_several_users_may_see(here: World, guarded:
 
 async def test_topic_objects_are_still_listed_when_kafka_is_unreachable(here: World, guarded: KafkaCluster) -> None:
     await here.apply("Topic", "orders", {})
-    settings = ConnectionSettings((guarded.bootstrap_of("TLS"),))
+    settings = ConnectionSettings(bootstrap_servers=(guarded.bootstrap_of("TLS"),))
     session = KafkaSession(settings, "User shop/app")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("sluice.kafka.admin.requests.BOOTSTRAP_SECONDS", 0.5)

@@ -71,7 +71,7 @@ def batch(first: int, count: int = 10, filler: str = "") -> Batch:
 
 @pytest.fixture
 async def searched(broker: KafkaCluster, tmp_path: Path) -> AsyncIterator[Searched]:
-    session = KafkaSession(ConnectionSettings((broker.bootstrap,)), "the test")
+    session = KafkaSession(ConnectionSettings(bootstrap_servers=(broker.bootstrap,)), "the test")
     made = Searched(session, f"search-{uuid.uuid4().hex[:10]}", tmp_path / "client.json")
     made.config.write_text(json.dumps({"bootstrap.servers": broker.bootstrap}))
     await made.create()
@@ -169,7 +169,9 @@ async def test_a_search_can_start_at_the_offsets_in_a_groups_snapshot(searched: 
     name = make_snapshot_name("board", taken, SnapshotCause.MANUAL)
     topic_id = (await resolve_range(searched.session, searched.topic, None, None)).topic_id
     positions = {searched.place(0): 90, searched.place(1): 95}
-    snapshot = Snapshot(name, "board", taken.isoformat(), {searched.topic: topic_id}, positions)
+    snapshot = Snapshot(
+        name=name, group="board", taken_at=taken.isoformat(), topic_ids={searched.topic: topic_id}, positions=positions
+    )
     await SnapshotTopic(searched.session.admin, lambda: None).write([(searched.topic, snapshot)], [])
     found = await searched.search("--from", "snapshot:board@0s", "-n", searched.topic, "--count")
     assert found.stdout == "15\n", found.stderr
@@ -271,7 +273,11 @@ async def test_a_missing_permission_to_read_is_reported(guarded: KafkaCluster) -
     assert guarded.ca is not None
     pair = guarded.certificate("search-nobody")
     settings = ConnectionSettings(
-        (guarded.bootstrap_of("TLS"),), tls=True, ca_pem=guarded.ca.ca_pem, cert_pem=pair.cert_pem, key_pem=pair.key_pem
+        bootstrap_servers=(guarded.bootstrap_of("TLS"),),
+        tls=True,
+        ca_pem=guarded.ca.ca_pem,
+        cert_pem=pair.cert_pem,
+        key_pem=pair.key_pem,
     )
     with pytest.raises(BrowseError, match="User shop/nobody may not read topic orders: give that user an ACL"):
         await resolve_range(KafkaSession(settings, "User shop/nobody"), "orders", None, None)

@@ -113,7 +113,7 @@ async def test_the_printed_command_replays_exactly_what_was_found(broker: KafkaC
     config.write_text(json.dumps({"bootstrap.servers": broker.bootstrap}))
     named = {f"search-{uuid.uuid4().hex[:10]}": draw_trial(number) for number in range(SEARCHES)}
     cases = {name: trial.case for name, trial in named.items()}
-    session = KafkaSession(ConnectionSettings((broker.bootstrap,)), "the test")
+    session = KafkaSession(ConnectionSettings(bootstrap_servers=(broker.bootstrap,)), "the test")
     writer, replays = Writer(broker), Trials(broker, tmp_path)
     try:
         writer.create(cases)

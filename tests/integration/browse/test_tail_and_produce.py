@@ -36,7 +36,7 @@ def config(kafka):
 
 @pytest.fixture
 async def session(kafka):
-    made = KafkaSession(ConnectionSettings((kafka.bootstrap,)), "the test")
+    made = KafkaSession(ConnectionSettings(bootstrap_servers=(kafka.bootstrap,)), "the test")
     yield made
     await made.close()
 
@@ -289,7 +289,7 @@ async def test_following_reports_an_outage_of_kafka_once_and_then_continues(conf
     found = await resolve_range(session, topic, None, None)
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))  # nothing listens on it
-        session.settings = ConnectionSettings((f"127.0.0.1:{silent.getsockname()[1]}",))
+        session.settings = ConnectionSettings(bootstrap_servers=(f"127.0.0.1:{silent.getsockname()[1]}",))
         async with aclosing(tail.follow_records(session, topic, found, None, said.append)) as parts:
             coming = asyncio.ensure_future(anext(parts))
             await eventually(lambda: said)

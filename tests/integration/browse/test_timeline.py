@@ -43,7 +43,7 @@ UNEVEN = [START + hour * HOUR + n * 1000 for hour in range(24) for n in range(ho
 
 @pytest.fixture
 async def session(kafka: KafkaCluster) -> AsyncIterator[KafkaSession]:
-    opened = KafkaSession(ConnectionSettings((kafka.bootstrap,)), "the tester")
+    opened = KafkaSession(ConnectionSettings(bootstrap_servers=(kafka.bootstrap,)), "the tester")
     yield opened
     await opened.close()
 
@@ -175,17 +175,29 @@ async def test_groups_snapshots_and_replays_without_objects_are_marked(
     write(kafka, topic, range(START, START + 24 * HOUR, MINUTE))
     place, ids = TopicPartition(topic, 0), {topic: (await admin.describe_topics([topic]))[topic].id}
     await admin.alter_group_offsets(topic, {place: 20 * 60})
-    snapshot = Snapshot(f"{topic}-20260101t000000z", topic, at, ids, {place: 10 * 60})
+    snapshot = Snapshot(
+        name=f"{topic}-20260101t000000z", group=topic, taken_at=at, topic_ids=ids, positions={place: 10 * 60}
+    )
     await group_snapshots.SnapshotTopic(admin, lambda: None).write([(topic, snapshot)], [])
     # With an empty audit log beside such a ledger, the next test's replay on this broker would report lost entries.
-    await AuditLog(admin, lambda: None).write([AuditRecord(AuditFact.STARTED, at, f"{topic}/copy", "uid-1", "", "h")])
+    await AuditLog(admin, lambda: None).write(
+        [AuditRecord(fact=AuditFact.STARTED, at=at, job=f"{topic}/copy", uid="uid-1", run="", plan_hash="h")]
+    )
     book, part = ledger.Ledger(admin, lambda: None), {"partition": 0, "start": 120, "end": 300, "shard": 0}
     plan = {"hash": "h", "plannedAt": at, "sourceTopicId": ids[topic], "targetTopicId": "t", "offsets": 180}
     for state in (ledger.LedgerState.COMPLETED, ledger.LedgerState.PLANNED):
         frozen = ReplayPlan.model_validate({**plan, "partitions": [part]})
-        await book.write(ledger.LedgerEntry(f"{topic}/copy/v1/h", state, "uid-1", frozen, 1, at))
-    moves = RewindPlan(topic, FIRST_TIME, "s", (PositionMove(place, 23 * 60, 20 * 60),), ids)
-    await RewindLedger(book).write(RewindEntry(f"{topic}/back/v1/h", RewindState.COMPLETED, "uid-2", moves, at))
+        await book.write(
+            ledger.LedgerEntry(
+                key=f"{topic}/copy/v1/h", state=state, uid="uid-1", plan=frozen, max_batch_bytes=1, at=at
+            )
+        )
+    moves = RewindPlan(
+        group=topic, planned_at=FIRST_TIME, snapshot="s", moves=(PositionMove(place, 23 * 60, 20 * 60),), topic_ids=ids
+    )
+    await RewindLedger(book).write(
+        RewindEntry(key=f"{topic}/back/v1/h", state=RewindState.COMPLETED, uid="uid-2", plan=moves, at=at)
+    )
 
     marks = {mark.kind: mark for mark in (await read(session, topic)).marks}
     hours = {kind: (mark.start_ms, mark.end_ms) for kind, mark in marks.items()}

@@ -74,7 +74,7 @@ async def wait_until_open(admin: KafkaAdmin, brokers: int) -> None:
 async def test_a_broker_is_drained_and_cordoned_and_is_undrained_while_it_is_down(
     here: World, four: KafkaCluster
 ) -> None:
-    admin = here.connect(ConnectionSettings(()))
+    admin = here.connect(ConnectionSettings(bootstrap_servers=()))
     with Writer(admin.settings, TOPIC, PARTITIONS) as writer:
         await writer.written_everywhere()
         await annotate(here, "3")

@@ -31,7 +31,7 @@ def two(tmp_path):
 
 
 async def test_the_lag_of_a_throttled_follower_is_counted_in_records_until_it_has_caught_up(two):
-    admin = KafkaAdmin(ConnectionSettings(tuple(two.bootstrap.split(","))))
+    admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(two.bootstrap.split(","))))
     context = make_context(ApiServer(lambda: NOW), KafkaAdmin)
     producer = Producer({**librdkafka_config(admin.settings), "batch.num.messages": 1})
 

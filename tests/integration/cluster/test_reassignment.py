@@ -50,7 +50,7 @@ def four(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
 async def test_a_reassignment_based_on_stale_metadata_cannot_change_the_replication_factor(
     here: World, four: KafkaCluster
 ) -> None:
-    admin = here.connect(ConnectionSettings(()))
+    admin = here.connect(ConnectionSettings(bootstrap_servers=()))
     before = await read_placement(admin)
     place = TopicPartition(TOPIC, 0)
     error = (await admin.reassign({place: (0, 1, 2)}, resizes=False))[place]
@@ -60,7 +60,7 @@ async def test_a_reassignment_based_on_stale_metadata_cannot_change_the_replicat
 
 
 async def test_a_lost_broker_is_replaced_and_gets_its_replicas_back(here: World, four: KafkaCluster) -> None:
-    admin = here.connect(ConnectionSettings(()))
+    admin = here.connect(ConnectionSettings(bootstrap_servers=()))
     before = await read_placement(admin)
     had = {name for name, replicas in before.items() if 3 in replicas}
     assert had
@@ -110,7 +110,7 @@ async def test_a_lost_broker_is_replaced_and_gets_its_replicas_back(here: World,
 async def test_replicas_are_rebalanced_on_request_although_the_operator_is_killed_after_every_write(
     here: World, four: KafkaCluster
 ) -> None:
-    admin = here.connect(ConnectionSettings(()))
+    admin = here.connect(ConnectionSettings(bootstrap_servers=()))
 
     async def still() -> bool:
         return not await admin.list_reassignments()
@@ -139,7 +139,7 @@ async def test_replicas_are_rebalanced_on_request_although_the_operator_is_kille
 async def test_a_broker_is_drained_and_removed_although_the_operator_is_killed_after_every_write(
     here: World, four: KafkaCluster
 ) -> None:
-    admin = here.connect(ConnectionSettings(()))
+    admin = here.connect(ConnectionSettings(bootstrap_servers=()))
 
     async def registered() -> set[int]:
         return {broker.id for broker in (await admin.describe_cluster()).brokers}

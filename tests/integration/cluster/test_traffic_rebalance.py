@@ -57,7 +57,7 @@ def four(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
 
 
 def connect_producer(kafka: KafkaCluster, config: dict[str, Any] | None = None) -> Producer:
-    settings = ConnectionSettings(tuple(kafka.bootstrap.split(",")))
+    settings = ConnectionSettings(bootstrap_servers=tuple(kafka.bootstrap.split(",")))
     return Producer({**librdkafka_config(settings), "acks": "all", "batch.size": 100_000, **(config or {})})
 
 
@@ -93,7 +93,7 @@ async def test_the_measured_traffic_matches_the_written_bytes_although_kafka_del
     here: World, four: KafkaCluster
 ) -> None:
     here.context.traffic = ClusterTraffic(here.context)  # without the samples that the reconciler has taken
-    admin, meter = here.connect(ConnectionSettings(())), TrafficMeter(here.context)
+    admin, meter = here.connect(ConnectionSettings(bootstrap_servers=())), TrafficMeter(here.context)
     cluster: Any = here.index.resource(here.cluster)
     names = ("plain", "expiring", "compacted", "compressed", "transactional")
     plain, expiring, compacted, compressed, transactional = (TopicPartition(name, 0) for name in names)
@@ -133,7 +133,7 @@ async def test_the_measured_traffic_matches_the_written_bytes_although_kafka_del
 async def test_a_rebalance_by_traffic_spreads_leaders_and_replicas_of_busy_partitions(
     here: World, four: KafkaCluster
 ) -> None:
-    admin, producer = here.connect(ConnectionSettings(())), connect_producer(four)
+    admin, producer = here.connect(ConnectionSettings(bootstrap_servers=())), connect_producer(four)
     partitions = [TopicPartition(TOPIC, number) for number in range(PARTITIONS)]
     busy, kept = partitions[:4], TopicPartition("kept", 0)
     await admin.create_topics([NewTopic(kept.topic, 1, 2)])

@@ -76,11 +76,11 @@ async def pair_with(cluster, own, draw):
     double = Kafka(lambda: time.time() + next(ticks) / 1000, draw, brokers=list(cluster.nodes))
     double.rolls_every_batch, double.super_users = False, {"User:ANONYMOUS"}
     double.default_config["min.insync.replicas"], double.compares_epochs = "1", True
-    access = [ConnectionSettings(tuple(cluster.bootstrap.split(",")))]
+    access = [ConnectionSettings(bootstrap_servers=tuple(cluster.bootstrap.split(",")))]
     if cluster.ca is not None:
         double.authorizer, keys = True, cluster.certificate(own)
         proof = {"ca_pem": cluster.ca.ca_pem, "cert_pem": keys.cert_pem, "key_pem": keys.key_pem}
-        access.append(ConnectionSettings((cluster.bootstrap_of("TLS"),), tls=True, **proof))
+        access.append(ConnectionSettings(bootstrap_servers=(cluster.bootstrap_of("TLS"),), tls=True, **proof))
     network = Network()
     real = [KafkaAdmin(one) for one in access]
     for admin in real:

@@ -30,7 +30,7 @@ BILLING = {
 def super_user(tmp_path_factory):
     """A broker that no other tests share, because the stand-in deletes the ACLs and passwords of unknown users."""
     with guarded_broker(tmp_path_factory.mktemp("strimzi") / "cluster") as cluster:
-        yield ConnectionSettings((cluster.bootstrap,))
+        yield ConnectionSettings(bootstrap_servers=(cluster.bootstrap,))
 
 
 @pytest.fixture(scope="module")

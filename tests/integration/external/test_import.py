@@ -87,7 +87,7 @@ async def test_imported_objects_are_ready_and_change_nothing(
         assert await state_of(grown.admin) == before, "nothing has changed"
     assert guarded.ca is not None
     login = ConnectionSettings(
-        tuple(guarded.bootstrap_of("SCRAM").split(",")),
+        bootstrap_servers=tuple(guarded.bootstrap_of("SCRAM").split(",")),
         tls=True,
         ca_pem=guarded.ca.ca_pem,
         sasl_mechanism="SCRAM-SHA-512",

@@ -47,7 +47,7 @@ async def test_the_guides_user_sees_the_lag_and_reads_no_record(here: World, gua
         assert secret is not None
         given[wanted["parameter"]] = secret[wanted["key"]]
     settings = ConnectionSettings(
-        tuple(guarded.bootstrap_of("TLS").split(",")),
+        bootstrap_servers=tuple(guarded.bootstrap_of("TLS").split(",")),
         tls=True,
         ca_pem=given["ca"],
         cert_pem=given["cert"],

@@ -85,7 +85,7 @@ async def replay(here: World, name: str, **flags: Any) -> Key:
     """The ReplayJob that ``kubectl sluice replay create`` makes of these flags."""
     fields = {"source": None, "target": None, "start": None, "end": None, **flags}
     return await here.apply(
-        "ReplayJob", name, replay_manifest(ReplayFlags(name, "demo", now=here.now, **fields))["spec"]
+        "ReplayJob", name, replay_manifest(ReplayFlags(name=name, cluster="demo", now=here.now, **fields))["spec"]
     )
 
 

@@ -31,7 +31,7 @@ class Fenced(Exception):
 
 
 def settings(kafka: KafkaCluster) -> ConnectionSettings:
-    return ConnectionSettings(tuple(kafka.bootstrap.split(",")))
+    return ConnectionSettings(bootstrap_servers=tuple(kafka.bootstrap.split(",")))
 
 
 @pytest.fixture
@@ -251,7 +251,7 @@ async def test_authentication_and_tls_failures_are_reported_with_their_cause(kaf
     where = tuple(kafka_tls.bootstrap_of("SCRAM").split(","))
     wrong = KafkaAdmin(
         ConnectionSettings(
-            where,
+            bootstrap_servers=where,
             tls=True,
             ca_pem=kafka_tls.ca.ca_pem,
             sasl_mechanism="SCRAM-SHA-512",
@@ -262,7 +262,7 @@ async def test_authentication_and_tls_failures_are_reported_with_their_cause(kaf
     with pytest.raises(KafkaError, match="credentials are not accepted"):
         await wrong.describe_cluster()
     await wrong.close()
-    untrusting = KafkaAdmin(ConnectionSettings(where, tls=True))
+    untrusting = KafkaAdmin(ConnectionSettings(bootstrap_servers=where, tls=True))
     with pytest.raises(KafkaUnreachableError, match=r"certificate verify failed .*caSecretRef"):
         await untrusting.describe_cluster()
     await untrusting.close()
@@ -272,7 +272,7 @@ async def test_authentication_and_tls_failures_are_reported_with_their_cause(kaf
     await plain.close()
     right = KafkaAdmin(
         ConnectionSettings(
-            where,
+            bootstrap_servers=where,
             tls=True,
             ca_pem=kafka_tls.ca.ca_pem,
             sasl_mechanism="SCRAM-SHA-512",

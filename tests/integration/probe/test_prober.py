@@ -85,7 +85,9 @@ async def test_an_unreachable_cluster_counts_errors_and_another_cluster_is_still
 ) -> None:
     measured = Measured()
     prober = Prober(measured.metrics)
-    prober.update(Key("MessagingCluster", "ns", "gone"), ConnectionSettings(("127.0.0.1:1",)), 0.2, (0,))
+    prober.update(
+        Key("MessagingCluster", "ns", "gone"), ConnectionSettings(bootstrap_servers=("127.0.0.1:1",)), 0.2, (0,)
+    )
     prober.update(CLUSTER, settings(kafka), 0.2, (0,))
     async with running(prober):
         await eventually(lambda: measured.rounds(0) >= 3)

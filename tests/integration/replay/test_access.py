@@ -61,7 +61,7 @@ async def logs_in(replay: Replay, guarded: KafkaCluster, files: Mapping[str, str
     """Whether somebody with these files is let in."""
     admin = KafkaAdmin(
         ConnectionSettings(
-            tuple(guarded.bootstrap_of("SCRAM").split(",")),
+            bootstrap_servers=tuple(guarded.bootstrap_of("SCRAM").split(",")),
             tls=True,
             ca_pem=files["ca.crt"],
             sasl_mechanism="SCRAM-SHA-512",

@@ -144,15 +144,17 @@ async def test_start_positions_from_a_delayed_previous_leader_do_not_overwrite_a
 async def test_start_positions_are_readable_as_soon_as_they_are_committed(outside: World, kafka: KafkaCluster) -> None:
     source, _ = await topics(outside, 4)
     run, places = f"starts-{outside.namespace}", [TopicPartition(source, number) for number in range(4)]
-    await recommit_positions(outside.admin, run, {places[1]: CommittedPosition(77, Counts(7, 700))})
+    await recommit_positions(
+        outside.admin, run, {places[1]: CommittedPosition(offset=77, counts=Counts(records=7, bytes=700))}
+    )
     shards = {0: {places[0]: 5, places[1]: 5}, 1: {places[2]: 6, places[3]: 0}}
     await commit_starts(outside.admin, lambda: None, run, shards)
     found = await read_positions(outside.admin, run)
     assert found == {
-        places[0]: CommittedPosition(5),
-        places[1]: CommittedPosition(77, Counts(7, 700)),
-        places[2]: CommittedPosition(6),
-        places[3]: CommittedPosition(0),
+        places[0]: CommittedPosition(offset=5),
+        places[1]: CommittedPosition(offset=77, counts=Counts(records=7, bytes=700)),
+        places[2]: CommittedPosition(offset=6),
+        places[3]: CommittedPosition(offset=0),
     }
     await commit_starts(outside.admin, lambda: None, run, shards)
     assert await read_positions(outside.admin, run) == found

@@ -53,7 +53,12 @@ async def test_only_failures_of_the_worker_or_of_its_start_count_towards_the_bac
 ) -> None:
     name = "-".join(f"{container}{code}" for container, code in codes.items())
     owner = {"apiVersion": "sluice.dev/v1alpha1", "kind": "ReplayJob", "name": name, "uid": "0a1b2c3d-0000"}
-    job = worker_job(WorkerObjects("ReplayJob", "replay", name, "default", owner["uid"], owner), "image", 1, 0)
+    job = worker_job(
+        WorkerObjects(kind="ReplayJob", noun="replay", name=name, namespace="default", uid=owner["uid"], owner=owner),
+        "image",
+        1,
+        0,
+    )
     pod_spec, status = job["spec"]["template"]["spec"], make_failed_status(codes)
     pod_spec["containers"].insert(0, {"name": "proxy", "image": "mesh"})
     pod_spec["initContainers"] = [{"name": "init", "image": "mesh"}]

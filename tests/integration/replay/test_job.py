@@ -136,7 +136,7 @@ async def test_a_user_with_all_permissions_on_topics_can_only_read_the_audit_log
     pair = guarded.ca.issue("mighty")
     mighty = KafkaAdmin(
         ConnectionSettings(
-            (guarded.bootstrap_of("TLS"),),
+            bootstrap_servers=(guarded.bootstrap_of("TLS"),),
             tls=True,
             ca_pem=guarded.ca.ca_pem,
             cert_pem=pair.cert_pem,
@@ -147,7 +147,9 @@ async def test_a_user_with_all_permissions_on_topics_can_only_read_the_audit_log
         audit = AuditLog(mighty, lambda: None)
         assert f"{here.namespace}/replay" in {fact["job"] for fact in await audit.read()}
         with pytest.raises(KafkaRefusedError, match="AUTHORIZATION_FAILED"):
-            await audit.write([AuditRecord(AuditFact.COMPLETED, "", "forged", "", "", "")])
+            await audit.write(
+                [AuditRecord(fact=AuditFact.COMPLETED, at="", job="forged", uid="", run="", plan_hash="")]
+            )
         for name in (AUDIT, LEDGER):
             changed = await mighty.alter_topic_configs({name: {"retention.ms": "1000"}})
             deleted = await mighty.delete_topics([name])

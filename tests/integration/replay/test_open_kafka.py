@@ -64,7 +64,7 @@ class OtherClient:
     def __init__(self, kafka: KafkaCluster, topic: str, group: str) -> None:
         assert kafka.ca is not None
         settings = ConnectionSettings(
-            tuple(kafka.bootstrap_of("SCRAM").split(",")),
+            bootstrap_servers=tuple(kafka.bootstrap_of("SCRAM").split(",")),
             tls=True,
             ca_pem=kafka.ca.ca_pem,
             sasl_mechanism="SCRAM-SHA-512",

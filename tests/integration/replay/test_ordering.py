@@ -39,7 +39,13 @@ async def test_the_last_value_of_each_key_is_copied_to_a_compacted_topic_unless_
     client.produce(target, key=b"key-4", value=b"older", partition=0, timestamp=JANUARY_2013)
     assert client.flush(PATIENCE) == 0
     described = (await here.admin.describe_topics([source]))[source]
-    before = Snapshot("before", "billing", "then", {source: described.id}, {TopicPartition(source, 0): 400})
+    before = Snapshot(
+        name="before",
+        group="billing",
+        taken_at="then",
+        topic_ids={source: described.id},
+        positions={TopicPartition(source, 0): 400},
+    )
     await RewindLedger(Ledger(here.admin, lambda: None)).store_snapshot(snapshot_key(here.namespace, "before"), before)
     spec = {
         "source": {

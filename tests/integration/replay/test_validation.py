@@ -94,7 +94,7 @@ def test_invalid_records_are_skipped_and_counted_once_despite_killed_processes(
 ) -> None:
     source, target = make_topic(guarded, 2), make_topic(guarded, 2)
     fill(guarded, source, 12_000, 2)
-    rules = RecordRules(values=ValueRule(Schema("JSONSchema", ORDER), "Skip"))
+    rules = RecordRules(values=ValueRule(Schema(format="JSONSchema", definition=ORDER), "Skip"))
     limits = WorkerLimits(transaction_bytes=10_000, buffer_bytes=60_000, fetch_bytes=30_000, request_bytes=10_000)
     replay = make_replay(guarded, tmp_path, source, target, limits=limits, rules=rules)
 
@@ -145,7 +145,9 @@ def test_dead_letters_are_written_once_despite_killed_processes(
     fill(kafka, source, 12_000, 2)
     topic_id = on_kafka(kafka, lambda admin: admin.describe_topics([dead]))[dead].id
     rule = ValueRule(
-        Schema("JSONSchema", ORDER), "DeadLetter", dead_letters=DeadLetterTopic(dead, topic_id, 10**6, "ns/job")
+        Schema(format="JSONSchema", definition=ORDER),
+        "DeadLetter",
+        dead_letters=DeadLetterTopic(dead, topic_id, 10**6, "ns/job"),
     )
     limits = WorkerLimits(transaction_bytes=10_000, buffer_bytes=60_000, fetch_bytes=30_000, request_bytes=10_000)
     replay = make_replay(kafka, tmp_path, source, target, limits=limits, rules=RecordRules(values=rule))
@@ -212,7 +214,7 @@ async def test_records_that_violate_the_topics_schema_are_listed_in_the_status(
     await asyncio.to_thread(fill, guarded, source, 1000)
     key = await apply(here, source, target, validation={"onInvalid": "Skip", "samples": "Full"})
     status = await started(here, key, restart=True)
-    assert status["plan"]["schemaHash"] == Schema("JSONSchema", ORDER).hash
+    assert status["plan"]["schemaHash"] == Schema(format="JSONSchema", definition=ORDER).hash
     # From here on the Topic may say what it likes.
     await here.apply("Topic", "target", {"topicName": target, "partitions": 1, "replicas": 1})
     replay = await pod(here, key, tmp_path, guarded)

@@ -40,7 +40,9 @@ from tests.integration.support.world import World, open_world
 from tests.simulation.bucket import MemoryBucket, make_root_key
 from tests.support.kafka import KafkaCluster, start_cluster
 
-REQUEST = PromotionRequest("first", PromotionMode.SWITCHOVER, "west-id", "kafka/west", 0)
+REQUEST = PromotionRequest(
+    id="first", mode=PromotionMode.SWITCHOVER, kafka_id="west-id", cluster="kafka/west", time_ms=0
+)
 PERMISSIONS = {
     ("sluice", "Cluster", "kafka-cluster", "Literal"): ("Alter", "Describe"),
     ("sluice", "Topic", "*", "Literal"): ("Describe", "DescribeConfigs", "Read"),
@@ -320,7 +322,7 @@ async def test_a_write_that_waits_for_a_frozen_follower_is_in_the_final_state(
 
 
 async def test_brokers_list_the_setting_that_allows_everyone_if_it_is_set(brokers: KafkaCluster) -> None:
-    admin = KafkaAdmin(ConnectionSettings((brokers.nodes[0].bootstrap,)))
+    admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(brokers.nodes[0].bootstrap,)))
     try:
         assert (await admin.describe_settings_in_effect(0, [SETTING, "never.set"])).keys() == {SETTING}
     finally:

@@ -57,7 +57,7 @@ PERMISSIONS = {
 async def old(tmp_path: Path) -> AsyncIterator[KafkaCluster]:
     passwords = dict.fromkeys(("sluice", APP), PASSWORD)
     with await asyncio.to_thread(start_cluster, tmp_path / OLD, config=AUTHORIZER, tls=True, scram=passwords) as kafka:
-        admin = KafkaAdmin(ConnectionSettings((kafka.bootstrap,)))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(kafka.bootstrap,)))
         try:
             await admin.create_acls(
                 [
@@ -104,7 +104,7 @@ async def write(kafka: KafkaCluster, numbers: range) -> None:
 
 async def list_principals(kafka: KafkaCluster) -> set[str]:
     """The users that have an ACL or a password."""
-    admin = KafkaAdmin(ConnectionSettings((kafka.bootstrap,)))
+    admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(kafka.bootstrap,)))
     try:
         with_acls = {acl.principal.removeprefix("User:") for acl in await admin.describe_acls()}
         return with_acls.union(await admin.all_passwords())

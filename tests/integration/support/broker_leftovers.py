@@ -39,7 +39,7 @@ def _wait_for_settings(kafka: KafkaCluster, expected: set[str] | None, seconds: 
     found: set[str] = set()
 
     async def wait() -> None:
-        admin = KafkaAdmin(ConnectionSettings(tuple(kafka.bootstrap.split(","))))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(kafka.bootstrap.split(","))))
 
         async def are_expected() -> bool:
             nonlocal found

@@ -40,7 +40,7 @@ async def made_cluster(
         for name in ("tls", "listeners", "volume"):
             (home / name).mkdir(parents=True)
         ports = {"metrics": free_port(), "CONTROLLER": free_port()}
-        of = Node("demo", world.namespace, POOL, node)
+        of = Node(cluster="demo", namespace=world.namespace, pool=POOL, id=node)
         cluster.nodes[node] = RunningNode(of, home, image_folder(DEFAULT_KAFKA_VERSION), ports)
 
     identity = folder / "identity"

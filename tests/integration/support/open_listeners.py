@@ -43,10 +43,12 @@ def client_settings(kafka: RunningCluster, listener: str) -> ConnectionSettings:
     """Settings for a client of ``plain``, ``secret`` or ``unused``, or for the user ``legacy`` on ``sasl``."""
     servers = (address_of(kafka.nodes[BROKER], listener),)
     if listener == "secret":
-        return ConnectionSettings(servers, tls=True, ca_pem=kafka.cluster_ca.cert_pem)
+        return ConnectionSettings(bootstrap_servers=servers, tls=True, ca_pem=kafka.cluster_ca.cert_pem)
     if listener == "sasl":
-        return ConnectionSettings(servers, sasl_mechanism="SCRAM-SHA-512", username="legacy", password=PASSWORD)
-    return ConnectionSettings(servers)
+        return ConnectionSettings(
+            bootstrap_servers=servers, sasl_mechanism="SCRAM-SHA-512", username="legacy", password=PASSWORD
+        )
+    return ConnectionSettings(bootstrap_servers=servers)
 
 
 def address_of(node: RunningNode, listener: str) -> str:

@@ -68,7 +68,7 @@ class PlayedKafka:
         self.registered |= self.ready()
         serving = self.ready() - self.fenced
         brokers = tuple(Broker(i, f"host-{i}", 9091, None, i not in serving) for i in sorted(self.registered))
-        return ClusterDescription("played", 0, brokers)
+        return ClusterDescription(cluster_id="played", controller_id=0, brokers=brokers)
 
     async def unregister_broker(self, broker: int) -> None:
         assert broker not in self.ready(), "it would not notice"
@@ -105,7 +105,9 @@ class PlayedKafka:
     async def describe_topics(self, names: Any = None) -> dict[str, TopicDescription]:
         isr = tuple(sorted(self.ready() if self.isr is None else self.isr))
         leader = next((replica for replica in self.placed if replica in isr), None)
-        orders = TopicDescription("orders", "id", (PartitionDescription(0, leader, 1, self.placed, isr),))
+        orders = TopicDescription(
+            "orders", "id", (PartitionDescription(id=0, leader=leader, leader_epoch=1, replicas=self.placed, isr=isr),)
+        )
         return {"orders": orders} if names is None or "orders" in names else {}
 
     async def each_topic(self, names: Any) -> ResultsByKey[str, TopicDescription]:

@@ -57,4 +57,4 @@ async def running(prober: Prober) -> AsyncIterator[None]:
 
 
 def settings(cluster: KafkaCluster) -> ConnectionSettings:
-    return ConnectionSettings(tuple(cluster.bootstrap.split(",")))
+    return ConnectionSettings(bootstrap_servers=tuple(cluster.bootstrap.split(",")))

@@ -36,7 +36,7 @@ LOOKS = 400
 async def here(kubeconfig: Path, four: KafkaCluster) -> AsyncIterator[World]:
     """A MessagingCluster of these brokers, which is as its spec says: the first is a pool of its own."""
     async with open_world(kubeconfig) as world:
-        settings = ConnectionSettings(tuple(four.bootstrap.split(",")))
+        settings = ConnectionSettings(bootstrap_servers=tuple(four.bootstrap.split(",")))
         admin = KafkaAdmin(settings, fence=lambda: world.fence())
         world.connect = lambda _: admin
         world.controllers = [f"127.0.0.1:{four.nodes[0].ports['CONTROLLER']}"]

@@ -141,7 +141,7 @@ class RedriveTrials:
             for name, case in cases.items()
         }
         every = [run for some in runs.values() for run in some]
-        admin = KafkaAdmin(ConnectionSettings(tuple(self._kafka.bootstrap.split(","))))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(self._kafka.bootstrap.split(","))))
         try:
             topics = {name: case.letter_partitions for name, case in cases.items()}
             topics |= {run.goal: run.layout.partitions for run in every}

@@ -55,7 +55,9 @@ async def _reconcile_without_nodes(self: ClusterReconciler, cluster: Cluster) ->
 
 
 async def _read_loopback_settings(self: KafkaClients, cluster: Cluster) -> ConnectionSettings:
-    return ConnectionSettings(((await self._secret(cluster, f"{cluster.name}-operator", "address"))["address"],))
+    return ConnectionSettings(
+        bootstrap_servers=((await self._secret(cluster, f"{cluster.name}-operator", "address"))["address"],)
+    )
 
 
 if __name__ == "__main__":

@@ -42,7 +42,7 @@ def on_kafka(kafka: KafkaCluster, act: Callable[[KafkaAdmin], Any]) -> Any:
     """Run something with an admin client."""
 
     async def run() -> Any:
-        admin = KafkaAdmin(ConnectionSettings(tuple(kafka.bootstrap.split(","))))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(kafka.bootstrap.split(","))))
         try:
             return await act(admin)
         finally:
@@ -287,7 +287,14 @@ def make_replay(
         ends = await admin.stable_offsets(places)
         bounds = ranges or {place.partition: (0, ends[place]) for place in places}
         name = run or f"replay-{uuid.uuid4().hex[:8]}"
-        route = TopicRoute(source, topics[source].id, target, topics[target].id, source, max_batch_bytes)
+        route = TopicRoute(
+            source=source,
+            source_id=topics[source].id,
+            target=target,
+            target_id=topics[target].id,
+            positions=source,
+            max_batch_bytes=max_batch_bytes,
+        )
         plan = Assignment(
             name=name,
             source=access or KafkaAccess(tuple(kafka.bootstrap.split(","))),
@@ -296,7 +303,8 @@ def make_replay(
             transactional_id_prefix=name,
             routes=(route,),
             slices=tuple(
-                Slice(0, number, start, end, number % shards) for number, (start, end) in sorted(bounds.items())
+                Slice(topic=0, partition=number, start=start, end=end, shard=number % shards)
+                for number, (start, end) in sorted(bounds.items())
             ),
             from_ms=from_ms,
             to_ms=to_ms,

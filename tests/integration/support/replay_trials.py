@@ -83,7 +83,7 @@ class Trials:
 
     async def _run(self, named: Mapping[str, Case], eras: Mapping[str, int]) -> list[Outcome]:
         writer = self._writer
-        admin = KafkaAdmin(ConnectionSettings(tuple(self._kafka.bootstrap.split(","))))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=tuple(self._kafka.bootstrap.split(","))))
         try:
             writer.create(named)
             written = await writer.write(admin, named, eras)
@@ -149,7 +149,7 @@ class Trials:
         plan = outcome.plan = ReplayPlan.model_validate(planned.plan.manifest())
         await _patiently(partial(commit_starts, admin, lambda: None, run_name_of(job), shard_starts(job, plan)))
         limits = {topic: await batch_limit(admin, topic) for topic in written_topics(job.spec)}
-        route = AccessRoute(KafkaAccess(tuple(self._kafka.bootstrap.split(","))), own=True)
+        route = AccessRoute(access=KafkaAccess(tuple(self._kafka.bootstrap.split(","))), own=True)
         told = Assignment.from_json(
             build_assignment(
                 job, plan, AccessRoutes([(side, route) for side in worker_clusters(job)]), limits

@@ -58,7 +58,9 @@ class Pod:
     def settings(self, name: str = names.OPERATOR_PRINCIPAL, issuer: pki.KeyPair | None = None) -> ConnectionSettings:
         pair = pki.issue_certificate(issuer or self.authority, name, (), datetime.now(UTC))
         trusted = self.authority.cert_pem
-        return ConnectionSettings((), tls=True, ca_pem=trusted, cert_pem=pair.cert_pem, key_pem=pair.key_pem)
+        return ConnectionSettings(
+            bootstrap_servers=(), tls=True, ca_pem=trusted, cert_pem=pair.cert_pem, key_pem=pair.key_pem
+        )
 
     def add_replica(self, name: str) -> Path:
         (folder := self.data / name).mkdir(parents=True)

@@ -26,7 +26,14 @@ def test_the_image_configures_the_supervisor_port_that_the_operator_uses() -> No
 async def test_deleting_a_stray_folder_frees_its_space_although_kafka_has_the_segments_open(pod: Pod) -> None:
     folder, live = pod.add_replica(STRAY), pod.add_replica("my-topic.v1-12")
     pod.start()
-    expected = StrayFolder(STRAY, "my-topic.v1", 12, TOPIC_ID, 1000, StrayEvidence(None, topic_deleted=False))
+    expected = StrayFolder(
+        name=STRAY,
+        topic="my-topic.v1",
+        partition=12,
+        topic_id=TOPIC_ID,
+        size_bytes=1000,
+        evidence=StrayEvidence(None, topic_deleted=False),
+    )
     assert await CLIENT.list_stray_folders(pod.host, pod.settings()) == [expected]
     with (folder / SEGMENT).open("rb") as segment:
         for _ in range(2):
@@ -53,7 +60,7 @@ async def test_only_the_operator_is_accepted_with_the_certificates_that_are_moun
     pod.start()
     assert await CLIENT.list_stray_folders(pod.host, pod.settings())
     pod.mount_new_authority()
-    anonymous = ConnectionSettings((), tls=True, ca_pem=pod.authority.cert_pem)
+    anonymous = ConnectionSettings(bootstrap_servers=(), tls=True, ca_pem=pod.authority.cert_pem)
     for refused in (anonymous, pod.settings(names.NODE_PRINCIPAL), pod.settings(issuer=previous)):
         with pytest.raises(SupervisorError):
             await CLIENT.delete_stray_folders(pod.host, refused, [STRAY])

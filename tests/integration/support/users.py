@@ -89,7 +89,7 @@ def admin_as(secret: dict[str, str]) -> KafkaAdmin:
     """Our own client, as that user."""
     return KafkaAdmin(
         ConnectionSettings(
-            tuple(secret["bootstrap.servers"].split(",")),
+            bootstrap_servers=tuple(secret["bootstrap.servers"].split(",")),
             tls=True,
             ca_pem=secret["ca.crt"],
             cert_pem=secret.get("user.crt"),

@@ -123,7 +123,7 @@ class World:
         self.reconcilers: dict[str, Reconciler] = {}
         self._is_played, self._connects = bootstrap is None, connects
         if bootstrap is not None:
-            servers = ConnectionSettings(tuple(bootstrap.split(",")))
+            servers = ConnectionSettings(bootstrap_servers=tuple(bootstrap.split(",")))
             self.admin = KafkaAdmin(servers, on_request=lambda name: self.kafka_requests.update([name]))
 
     async def __aenter__(self) -> World:

@@ -161,7 +161,7 @@ def test_records_already_in_the_target_are_recognized_by_a_field_across_schema_v
     assert first.run()[0] == 0
     newer = [avro(NEWER, region="north", id=number, note="by others") for number in range(2000, 11_000, 3)]
     write(kafka, target, [(b"k", value, 0) for value in newer])
-    schemas = [Schema("Avro", json.dumps(one)) for one in (ORDER, NEWER)]
+    schemas = [Schema(format="Avro", definition=json.dumps(one)) for one in (ORDER, NEWER)]
     rules = RecordRules(skip_present=True, id_field=("id",), read_by=schemas[0], read_there=schemas[1])
     second = make_replay(kafka, tmp_path / "2", source, target, rules=rules, limits=SMALL)
     assert killed_midway(second, 2) >= 1

@@ -47,7 +47,9 @@ async def write_and_forget(broker: KafkaCluster, plan: Assignment, *, commit: bo
     """As a worker: write the first records, and end the transaction everywhere but where they are."""
     route = plan.routes[0]
     place = TopicPartition(route.target, 0)
-    cluster = BrokerConnections(lambda: ConnectionSettings(tuple(broker.bootstrap.split(","))), "target")
+    cluster = BrokerConnections(
+        lambda: ConnectionSettings(bootstrap_servers=tuple(broker.bootstrap.split(","))), "target"
+    )
     await cluster.start()
     await cluster.load([(route.target, route.target_id)])
     worker = ShardTransactions(cluster, plan.transactional_id(0), plan.group, 60_000)
@@ -64,7 +66,7 @@ async def write_and_forget(broker: KafkaCluster, plan: Assignment, *, commit: bo
             await asyncio.sleep(0.05)  # A broker follows its configuration a moment after the controller has taken it.
     assert (answer.error, answer.message) == (0, None)
     if commit:
-        done = Position(AHEAD, Counts(AHEAD, len(view)), committed_in=worker.identity)
+        done = Position(offset=AHEAD, counts=Counts(records=AHEAD, bytes=len(view)), committed_in=worker.identity)
         await worker.commit_positions({TopicPartition(route.source, 0): done})
         await worker.end()
     cluster.close()

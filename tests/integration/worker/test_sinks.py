@@ -69,7 +69,7 @@ class KafkaShardTarget:
         """A sink for a new worker, or for the next session of the worker that had the sink ``previous``."""
         assert previous is None or isinstance(previous, KafkaSink)
         identity = NOBODY if previous is None else previous.identity
-        settings = ConnectionSettings(tuple(self._kafka.bootstrap.split(",")))
+        settings = ConnectionSettings(bootstrap_servers=tuple(self._kafka.bootstrap.split(",")))
         return KafkaSink(BrokerConnections(lambda: settings, "target"), self._plan, 0, rate, identity)
 
     def read(self) -> list[list[int]]:
@@ -156,7 +156,9 @@ class SinkWriter:
         await eventually(send, "the sink's writes")
 
     async def commit(self, offset: int, check: Callable[[], None] = lambda: None) -> None:
-        await self.sink.commit({self._target.position_name: Position(offset, Counts(offset))}, check)
+        await self.sink.commit(
+            {self._target.position_name: Position(offset=offset, counts=Counts(records=offset))}, check
+        )
 
     async def end_in_doubt(self) -> None:
         await self.sink.settle()
@@ -238,8 +240,16 @@ async def test_a_worker_that_is_killed_within_a_commit_leaves_neither_records_no
 async def test_a_worker_that_is_killed_after_a_commit_leaves_records_and_all_of_its_position(
     target, writer, make_writer
 ):
-    counts = Counts(10, 200, filtered=3, checksum=7)
-    position = Position(13, counts, frozenset({4}), "throttled:5", 99, PartitionOwner(1, 0), leader_epoch=2)
+    counts = Counts(records=10, bytes=200, filtered=3, checksum=7)
+    position = Position(
+        offset=13,
+        counts=counts,
+        producers=frozenset({4}),
+        pause="throttled:5",
+        event=99,
+        owner=PartitionOwner(1, 0),
+        leader_epoch=2,
+    )
     await writer.write(range(10))
     await writer.sink.commit({target.position_name: position}, lambda: None)
     writer.sink.close()

@@ -64,7 +64,7 @@ class KafkaLog:
 
     def make_source(self, *, reachable: bool = True) -> KafkaSource:
         servers = tuple(self._kafka.bootstrap.split(",")) if reachable else ()
-        return KafkaSource(BrokerConnections(lambda: ConnectionSettings(servers), "source"))
+        return KafkaSource(BrokerConnections(lambda: ConnectionSettings(bootstrap_servers=servers), "source"))
 
     def append(self, numbers: Sequence[int], partition: int = 0, keys: int = 10**6) -> None:
         """Write one batch. Records have the same key if their numbers differ by a multiple of ``keys``."""
@@ -225,8 +225,14 @@ def scan(log: KafkaLog, start: int, end: int, partitions: int = 1, size: int = P
             ):
                 found[partition].append((int(at), int(bytes(columns.data[begin : begin + length]))))
 
-        selection = PartitionSelection(end, None, None, PLENTY, log.topic)
-        return PartitionScan(log.topic_id, TopicPartition(log.topic, partition), start, selection, take)
+        selection = PartitionSelection(end=end, from_ms=None, to_ms=None, max_batch_bytes=PLENTY, where=log.topic)
+        return PartitionScan(
+            topic_id=log.topic_id,
+            place=TopicPartition(log.topic, partition),
+            position=start,
+            selection=selection,
+            take=take,
+        )
 
     async def run() -> None:
         scans = [make_scan(partition) for partition in range(partitions)]

@@ -104,7 +104,7 @@ async def test_a_stores_answer_becomes_a_remedy_without_what_it_quotes(
 ) -> None:
     async with serve_answer(status, f"<Error><Code>{code}</Code><Message>AKIDMINE</Message></Error>") as endpoint:
         with pytest.raises(error, match=remedy) as failed:
-            await open_store(BucketAddress("s3://acme/main", endpoint, credentials=AWS)).create("a", b"x")
+            await open_store(BucketAddress(url="s3://acme/main", endpoint=endpoint, credentials=AWS)).create("a", b"x")
     assert "AKIDMINE" not in "".join(traceback.format_exception(failed.value))
 
 
@@ -117,7 +117,7 @@ async def test_a_put_has_the_signed_crc_and_the_signed_lock_that_s3_demands() ->
         return web.Response(headers={"ETag": '"1"'})
 
     async with RawTestServer(answer, host="127.0.0.1") as server:
-        address = BucketAddress("s3://acme", str(server.make_url("")), None, AWS)
+        address = BucketAddress(url="s3://acme", endpoint=str(server.make_url("")), region=None, credentials=AWS)
         await open_store(address, BucketLock("Compliance", 1)).create("a", b"123456789")
     assert base64.b64decode(headers["x-amz-checksum-crc64nvme"]).hex() == "ae8b14860a799888"
     assert headers["x-amz-object-lock-mode"] == "COMPLIANCE"
@@ -133,14 +133,16 @@ async def test_a_conflict_with_a_write_that_then_fails_is_tried_again_and_is_no_
 
     async with RawTestServer(answer, host="127.0.0.1") as server:
         with pytest.raises(BucketUnreachableError, match="ConditionalRequestConflict"):
-            await open_store(BucketAddress("s3://acme", str(server.make_url("")), None, AWS)).create("a", b"x")
+            await open_store(
+                BucketAddress(url="s3://acme", endpoint=str(server.make_url("")), region=None, credentials=AWS)
+            ).create("a", b"x")
 
 
 async def test_a_server_that_hangs_up_is_unreachable() -> None:
     async with await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.1", 0) as server:
         endpoint = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
         with pytest.raises(BucketUnreachableError, match="Check the endpoint"):
-            await check_bucket(open_store(BucketAddress("s3://acme", endpoint, credentials=AWS)))
+            await check_bucket(open_store(BucketAddress(url="s3://acme", endpoint=endpoint, credentials=AWS)))
         reader = open_signed_reader()
         with pytest.raises(BucketUnreachableError, match=r"^[^?]*$"):
             await reader.read(f"{endpoint}/a?signature", 0, 1)
@@ -150,10 +152,16 @@ async def test_a_server_that_hangs_up_is_unreachable() -> None:
 async def test_all_three_clients_trust_a_server_only_with_its_ca(tmp_path: Any) -> None:
     context, ca = make_loopback_tls(tmp_path)
     async with serve_answer(200, "<ListVersionsResult/>", ssl=context) as endpoint:
-        store, reader = open_store(BucketAddress("s3://acme", endpoint, None, AWS, ca)), open_signed_reader(ca)
+        store, reader = (
+            open_store(BucketAddress(url="s3://acme", endpoint=endpoint, region=None, credentials=AWS, ca=ca)),
+            open_signed_reader(ca),
+        )
         assert await store.get_oldest("a") == await reader.read(endpoint, 0, 21) == b"<ListVersionsResult/>"
         await reader.close()
-        store, reader = open_store(BucketAddress("s3://acme", endpoint, None, AWS)), open_signed_reader()
+        store, reader = (
+            open_store(BucketAddress(url="s3://acme", endpoint=endpoint, region=None, credentials=AWS)),
+            open_signed_reader(),
+        )
         for request in (store.get("a"), store.get_oldest("a"), reader.read(endpoint, 0, 1)):
             with pytest.raises(BucketRefusedError, match="configure the CA"):
                 await request

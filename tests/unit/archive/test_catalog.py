@@ -105,7 +105,11 @@ async def test_concurrent_tasks_share_a_catalog_and_a_cancelled_one_leaves_no_tr
     while ("get", commit_name(20)) not in archive.bucket.requests:  # noqa: ASYNC110
         await asyncio.sleep(0)
     assert cancelled.cancel()
-    amending = [catalog.amend(NewTimeline(2, "b")), catalog.amend(ArchiveExpiry(1, {"another": 1})), catalog.refresh()]
+    amending = [
+        catalog.amend(NewTimeline(2, "b")),
+        catalog.amend(ArchiveExpiry(first_commit=1, kept={"another": 1})),
+        catalog.refresh(),
+    ]
     results = await asyncio.gather(*(read_offsets(repository) for _ in range(3)), catalog.summarize(), *amending)
     assert results[:3] == [list(range(70))] * 3
     assert catalog.amendments == (await archive.reopen()).catalog.amendments
@@ -165,7 +169,7 @@ async def test_old_records_of_a_compacted_topic_outlive_their_commits_in_a_base(
     await archive.commit()
     assert await read_offsets(archive.repository) == [0, 1, 2, 3, 4, 5]
     assert await read_offsets(archive.repository, newest_copy=True) == [0, 2, 3, 5]
-    await archive.catalog.amend(ArchiveExpiry(4))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=4))
     assert await read_offsets(archive.repository) == [0, 2, 3, 4, 5]
     assert (await archive.catalog.extents(ORDERS))[0].covered == [(0, 6)]
 
@@ -257,8 +261,8 @@ async def test_an_amendment_whose_answer_was_lost_is_added_once():
     archive = await archive_orders(3)
     archive.bucket.lost_answers = 1
     with pytest.raises(ArchiveError):
-        await archive.catalog.amend(ArchiveExpiry(2))
-    await archive.catalog.amend(ArchiveExpiry(2))
+        await archive.catalog.amend(ArchiveExpiry(first_commit=2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     assert archive.catalog.amendments.count == 2
 
 
@@ -274,10 +278,10 @@ async def test_the_newest_commit_cannot_expire_and_an_expired_point_is_not_offer
     archive = await archive_orders(2)
     assert (await archive.catalog.find_point()).number == 2
     await archive.commit()
-    for expiry in (ArchiveExpiry(4), ArchiveExpiry(1, {ORDERS: 4})):
+    for expiry in (ArchiveExpiry(first_commit=4), ArchiveExpiry(first_commit=1, kept={ORDERS: 4})):
         with pytest.raises(ValueError, match="never expires"):
             await archive.catalog.amend(expiry)
-    await archive.catalog.amend(ArchiveExpiry(3))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=3))
     assert await archive.catalog.find_point() is None
 
 

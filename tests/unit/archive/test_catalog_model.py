@@ -40,7 +40,7 @@ class CatalogModel:
     gaps: list[tuple[int, Gap]] = field(default_factory=list)
     commits: list = field(default_factory=list)
     erased: list[tuple[bytes, dict]] = field(default_factory=list)
-    expiry: ArchiveExpiry = field(default_factory=lambda: ArchiveExpiry(1))
+    expiry: ArchiveExpiry = field(default_factory=lambda: ArchiveExpiry(first_commit=1))
 
     def counts(self, commit, topic_id, as_of):
         return self.expiry.kept.get(topic_id, self.expiry.first_commit) <= commit <= as_of
@@ -154,7 +154,9 @@ async def draw_history(draw: random.Random, commits: int) -> tuple[ArchiveBuilde
             await archive.catalog.refresh()
             first = draw.randint(model.expiry.first_commit, max(model.expiry.first_commit, number // 2))
             held = [topic_id for topic_id in archive.configs if draw.random() < 0.4]
-            model.expiry = ArchiveExpiry(first, {t: draw.randint(model.expiry.first_commit_of(t), first) for t in held})
+            model.expiry = ArchiveExpiry(
+                first_commit=first, kept={t: draw.randint(model.expiry.first_commit_of(t), first) for t in held}
+            )
             await archive.catalog.amend(model.expiry)
         elif chance < 0.15:
             topic_id, key = draw.choice(list(archive.names)), b"%d" % draw.randrange(9)
@@ -269,5 +271,5 @@ async def test_an_expiry_that_keeps_the_needed_commits_takes_no_offset_from_a_la
     before, needed = await list_lacks(), await find_needed_commits(catalog, first, StayLimits())
     await catalog.amend(plan_expiry(catalog.amendments.expiry, first, (), needed))
     assert await list_lacks() == before
-    await catalog.amend(ArchiveExpiry(first))
+    await catalog.amend(ArchiveExpiry(first_commit=first))
     assert await list_lacks() != before, "the history doesn't need what was kept"

@@ -94,7 +94,7 @@ async def test_a_policy_that_requires_encryption_headers_gets_them_in_uploads_an
         return web.Response(headers=STORED) if sent == required and is_signed else reject(403, "AccessDenied")
 
     async with serve(respond) as endpoint:
-        address = BucketAddress("s3://acme/main", endpoint, credentials=AWS)
+        address = BucketAddress(url="s3://acme/main", endpoint=endpoint, credentials=AWS)
         with pytest.raises(BucketRefusedError, match=r"AccessDenied.*set spec\.storage\.serverSideEncryption"):
             await open_store(address, lock).create("a", b"x")
         in_job = ArchiveAccess.from_json(ArchiveAccess(replace(address, **fields), lock).to_json())
@@ -114,7 +114,15 @@ async def test_the_writer_sends_the_encryption_headers_of_its_assignment(tmp_pat
         (tmp_path / name).write_text(value)
     async with serve(respond) as endpoint:
         plain = WriterAssignment(
-            "main", KafkaAccess(("a:1",)), "kafka", "group", "archive", 1, "s3://acme", 60, endpoint
+            name="main",
+            kafka=KafkaAccess(("a:1",)),
+            kafka_id="kafka",
+            group="group",
+            archive_id="archive",
+            timeline=1,
+            url="s3://acme",
+            keep_seconds=60,
+            endpoint=endpoint,
         )
         assignment = WriterAssignment.from_json(replace(plain, kms_key_id=KMS_KEY).to_json())
         await open_bucket(assignment, tmp_path).create("a", b"x")
@@ -123,7 +131,9 @@ async def test_the_writer_sends_the_encryption_headers_of_its_assignment(tmp_pat
 
 def test_server_side_encryption_is_refused_outside_s3():
     with pytest.raises(BucketRefusedError, match="only be set for S3"):
-        open_store(BucketAddress("az://acme", "http://127.0.0.1:9000", credentials=AZURE, kms_key_id=KMS_KEY))
+        open_store(
+            BucketAddress(url="az://acme", endpoint="http://127.0.0.1:9000", credentials=AZURE, kms_key_id=KMS_KEY)
+        )
 
 
 async def test_an_upload_with_a_lock_names_its_checksum():
@@ -136,7 +146,9 @@ async def test_an_upload_with_a_lock_names_its_checksum():
         return web.Response(headers=STORED | {"x-amz-version-id": "v1"})
 
     async with serve(respond) as endpoint:
-        store = open_store(BucketAddress("s3://acme", endpoint, credentials=AWS), BucketLock("Governance", 1))
+        store = open_store(
+            BucketAddress(url="s3://acme", endpoint=endpoint, credentials=AWS), BucketLock("Governance", 1)
+        )
         assert await store.create("a", b"x") == "v1"
 
 
@@ -144,7 +156,7 @@ async def test_an_upload_with_a_lock_names_its_checksum():
     ("endpoint", "is_named"), [(None, True), ("s3.cn-north-1.amazonaws.com.cn", True), ("minio.example.com", False)]
 )
 def test_every_upload_to_amazon_names_its_checksum_because_a_default_retention_may_lock_it(endpoint, is_named):
-    headers = build_upload_headers(build_settings(BucketAddress("s3://acme", endpoint, credentials=AWS)))
+    headers = build_upload_headers(build_settings(BucketAddress(url="s3://acme", endpoint=endpoint, credentials=AWS)))
     assert headers == ({"x-amz-sdk-checksum-algorithm": "CRC64NVME"} if is_named else {})
 
 
@@ -167,7 +179,9 @@ def test_every_upload_to_amazon_names_its_checksum_because_a_default_retention_m
 )
 async def test_every_client_shows_the_error_code_of_the_service(credentials, scheme, status, code, error, advice):
     async with serve(always(status, code)) as endpoint:
-        store = open_store(BucketAddress(f"{scheme}://acme/main", endpoint, credentials=credentials[scheme]))
+        store = open_store(
+            BucketAddress(url=f"{scheme}://acme/main", endpoint=endpoint, credentials=credentials[scheme])
+        )
         for request in (store.get("a"), store.create("a", b"x"), store.list("packs"), store.delete("a")):
             with pytest.raises(error, match=f"HTTP {status}, {code}.*{advice}") as failed:
                 await request
@@ -204,7 +218,7 @@ async def test_a_deletion_that_azure_rejects_inside_a_batch_is_explained(status_
 
     async with serve(respond) as endpoint:
         with pytest.raises(BucketRefusedError, match=shown) as refused:
-            await open_store(BucketAddress("az://acme/main", endpoint, credentials=AZURE)).delete("keys/1")
+            await open_store(BucketAddress(url="az://acme/main", endpoint=endpoint, credentials=AZURE)).delete("keys/1")
     assert isinstance(refused.value, RetentionPolicyError) == ("DueToPolicy" in shown)
 
 
@@ -217,13 +231,15 @@ async def test_credentials_that_may_neither_delete_nor_read_locks_are_told_about
 
     async with serve(respond) as endpoint:
         with pytest.raises(BucketRefusedError, match=r"can't delete a .*AccessDenied.*s3:GetObjectRetention"):
-            await open_store(BucketAddress("s3://acme/main", endpoint, credentials=AWS)).delete("a")
+            await open_store(BucketAddress(url="s3://acme/main", endpoint=endpoint, credentials=AWS)).delete("a")
 
 
 async def test_a_deletion_that_a_retention_policy_prevents_in_gcs_is_no_missing_permission(credentials):
     async with serve(always(403, "RetentionPolicyNotMet")) as endpoint:
         with pytest.raises(RetentionPolicyError, match=r"RetentionPolicyNotMet.*retention policy"):
-            await open_store(BucketAddress("gs://acme/main", endpoint, credentials=credentials["gs"])).delete("a")
+            await open_store(
+                BucketAddress(url="gs://acme/main", endpoint=endpoint, credentials=credentials["gs"])
+            ).delete("a")
 
 
 async def test_azure_lists_from_an_offset_with_a_version_of_its_api_that_supports_this():
@@ -241,7 +257,7 @@ async def test_azure_lists_from_an_offset_with_a_version_of_its_api_that_support
         return web.Response(text=f"<EnumerationResults><Blobs>{blobs}</Blobs></EnumerationResults>")
 
     async with serve(respond) as endpoint:
-        store = open_store(BucketAddress("az://acme/main", endpoint, credentials=AZURE))
+        store = open_store(BucketAddress(url="az://acme/main", endpoint=endpoint, credentials=AZURE))
         assert await store.list("commits", after="commits/4") == ["commits/5"]
     assert returned == names[3:]
 
@@ -262,7 +278,7 @@ async def open_azure_that_is_behind(seconds, monkeypatch, *, rejects_all=False):
 
     monkeypatch.setattr(signed_reader, "asyncio", SimpleNamespace(sleep=wait))
     async with serve(respond) as endpoint:
-        yield open_store(BucketAddress("az://acme/main", endpoint, credentials=AZURE))
+        yield open_store(BucketAddress(url="az://acme/main", endpoint=endpoint, credentials=AZURE))
 
 
 @pytest.mark.parametrize("seconds", [1, 2.5, 55])
@@ -331,7 +347,7 @@ async def open_with_web_identity(tmp_path, monkeypatch, token):
             # If the store dropped the variable, obstore would send the token to Amazon. Fail before that request.
             with cloud_store.hide_environment(ambient_identity=True):
                 assert os.popen("echo $AWS_ENDPOINT_URL_STS").read().startswith("https://127.0.0.1:")  # noqa: S605, ASYNC220
-            yield open_store(BucketAddress("s3://acme/main", endpoint, ca=ca, ambient_identity=True))
+            yield open_store(BucketAddress(url="s3://acme/main", endpoint=endpoint, ca=ca, ambient_identity=True))
     finally:
         await sts.close()
 

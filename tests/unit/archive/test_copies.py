@@ -88,16 +88,16 @@ def test_ranges_are_sets_of_offsets():
 async def test_a_replay_revives_no_key_whose_tombstone_has_expired_before_the_base_with_its_value():
     archive = await delete_ann_around_a_base(COMPACTED)
     await pass_week(archive, base=(0, 4), without=[0, 1, 2])
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     assert await replay(archive) == [0, 1, 2, 3], "a later base changes nothing for a replay that is under way"
-    await archive.catalog.amend(ArchiveExpiry(3))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=3))
     assert (await replay(archive), await list_doubts(archive)) == ([3], [])
 
 
 async def test_a_search_finds_a_value_that_only_an_older_point_still_has():
     archive = await delete_ann_around_a_base(COMPACTED)
     await pass_week(archive, base=(0, 4), without=[0, 1, 2])
-    await archive.catalog.amend(ArchiveExpiry(3))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=3))
     chunks = [chunk async for chunk in archive.catalog.earliest_chunks({PLACE: (0, 4)})]
     assert [record.offset for record in await archive.repository.read_records(chunks[0])] == [0, 1]
 
@@ -110,7 +110,7 @@ async def test_a_value_that_only_an_older_base_has_puts_the_later_base_in_doubt(
     archive.append(TOPIC, 0, [(b"bob", b"3")])
     await archive.commit()
     await pass_week(archive, base=(deleted_until, 3), without=[1, 2])
-    await archive.catalog.amend(ArchiveExpiry(3))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=3))
     assert (await replay(archive))[0] == 0
     assert any(first <= 2 < end for first, end in await list_doubts(archive)) == is_told
 
@@ -135,7 +135,7 @@ async def test_a_point_whose_first_copies_have_expired_is_filled_from_the_next_b
     await pass_week(archive, b"a", b"b")
     point = await pass_week(archive, b"c")
     later = await pass_week(archive, b"d", base=(0, 3), **fields)
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     assert [record.value for record in await restore(archive, point)] == [b"a", b"b", b"c"]
     found = await assess(archive, point)
     assert (found.missing, found.is_exact, (await assess(archive, later)).is_exact) == ({}, is_exact, True)
@@ -152,7 +152,7 @@ async def test_a_point_gets_no_record_that_took_the_place_of_its_own_after_an_un
     archive.truncate(TOPIC, 0, 1)
     await pass_week(archive, b"new")
     await pass_week(archive, base=(0, 2))
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     values, missing = ([b"kept", b"lost"], {}) if base_comes_first else ([b"kept"], {0: [(1, 2)]})
     assert [record.value for record in await restore(archive, point)] == values
     assert (await assess(archive, point)).missing == missing
@@ -170,7 +170,7 @@ async def test_a_base_is_found_in_a_summary_that_an_unclean_election_has_cut_it_
             archive.append(TOPIC, 0, [b"new"])
         await archive.commit(refresh=number == 130)
     await archive.catalog.summarize()
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     assert [record.value for record in await restore(archive, point)] == [b"lost"]
 
 
@@ -180,7 +180,7 @@ async def test_a_lost_commit_after_a_point_costs_it_only_the_bases_from_there_on
     point = await pass_week(archive, b"c")
     for base in ((0, 1), None, (1, 2)):
         await pass_week(archive, base=base)
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     archive.bucket.lose(commit_name(4))
     assert [record.value for record in await restore(archive, point)] == [b"a", b"c"]
 
@@ -190,7 +190,7 @@ async def test_points_are_whole_from_the_first_one_that_begins_after_what_has_ex
     for number in range(9):
         archive.starts[PLACE] = max(0, number - 3)
         points.append(await pass_week(archive, b"value"))
-    await archive.catalog.amend(ArchiveExpiry(3))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=3))
     assert await find_spans(archive) == [3, 6, 6]
     assert [bool((await assess(archive, point)).missing) for point in points[2:]] == [True] * 3 + [False] * 4
 
@@ -238,5 +238,5 @@ async def test_an_expiry_that_was_planned_earlier_keeps_the_damage_until_its_com
     commits = [await pass_week(archive, value) for value in (b"a", b"b", b"c")]
     await lose_pack(archive, commits[1])
     for first_commit, left in ((2, 1), (3, 0)):
-        await archive.catalog.amend(ArchiveExpiry(first_commit))
+        await archive.catalog.amend(ArchiveExpiry(first_commit=first_commit))
         assert len((await archive.reopen()).catalog.amendments.expiry.damaged) == left

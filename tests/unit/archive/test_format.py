@@ -46,7 +46,7 @@ async def write_example() -> dict[str, bytes]:
     archive.miss(ORDERS, 1, 5)
     await archive.commit(point=True, groups={"billing": {PartitionId(ORDERS, 0): 2}}, acls=[ACL])
     await archive.catalog.summarize()
-    await archive.catalog.amend(ArchiveExpiry(66, {ORDERS: 65}))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=66, kept={ORDERS: 65}))
     objects = {name: archive.bucket.read(name) for name in archive.bucket.objects}
     return {name: data for name, data in objects.items() if not "commits/" < name < f"commits/{64:020}"}
 
@@ -67,14 +67,23 @@ async def test_sluice_reads_an_archive_of_format_1(objects):
     assert await read_archived(repository, ORDERS, 0) == RECORDS
     assert (await catalog.extents(ORDERS))[1].gaps == (Gap(PartitionId(ORDERS, 1), 0, 5, GapCause.EXPIRED),)
     assert (await catalog.find_point()).point == RestorePoint(
-        START_MS + 650_000,
-        [TopicAtPoint(ORDERS, "orders", 1, {"cleanup.policy": "compact"}, [0, 5], [9, 5])],
-        {"billing": {PartitionId(ORDERS, 0): 2}},
-        [ACL],
+        time_ms=START_MS + 650_000,
+        topics=[
+            TopicAtPoint(
+                topic_id=ORDERS,
+                name="orders",
+                replicas=1,
+                config={"cleanup.policy": "compact"},
+                starts=[0, 5],
+                ends=[9, 5],
+            )
+        ],
+        groups={"billing": {PartitionId(ORDERS, 0): 2}},
+        acls=[ACL],
     )
     assert catalog.amendments.timelines == (NewTimeline(1, "archived-kafka"),)
     assert (await verify_archive(repository)).findings == []
-    await catalog.amend(ArchiveExpiry(1))  # brings back the commits that only their summary has
+    await catalog.amend(ArchiveExpiry(first_commit=1))  # brings back the commits that only their summary has
     assert [(topic.name, topic.first_commit, topic.last_commit) for topic in await catalog.topics()] == [
         ("orders", 1, 66)
     ]

@@ -58,7 +58,7 @@ async def write_example(bucket, vault):
     await archive.commit()
     archive.append(ORDERS, 0, [(b"carl", b"rewritten twice", 4), RECORDS[1]])
     await archive.commit()
-    await catalog.amend(ArchiveExpiry(2, {}, "30d"))
+    await catalog.amend(ArchiveExpiry(first_commit=2, kept={}, keep="30d"))
     await keyrings.drop([expired.chunks[0].key])
     for key in (b"ann", b"carl"):
         await remove_key(archive.repository, key, "2027-02-01")
@@ -104,7 +104,7 @@ async def test_sluice_reads_what_release_0_3_0_wrote_under_vault(bucket, vault):
     catalog, amendments = repository.catalog, repository.catalog.amendments
     assert ("get", f"amendments/{10:020}") not in bucket.requests  # the 64th has their sum
     assert (amendments.count, amendments.timelines) == (65, (NewTimeline(1, "archived-kafka"),))
-    assert amendments.expiry == ArchiveExpiry(2, {}, "400d")
+    assert amendments.expiry == ArchiveExpiry(first_commit=2, kept={}, keep="400d")
     assert [erased.erasure for erased in amendments.erased] == ["erasure-of-ann", "erasure-of-carl", "an-erasure"]
     assert await read_archived(repository, ORDERS, 0) == RECORDS
     assert any(name.startswith("listings/") and name.endswith(".1") for _, name in bucket.requests)

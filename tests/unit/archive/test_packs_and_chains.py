@@ -45,22 +45,31 @@ KEY, INDEX_KEYS = b"k" * 32, {1: b"i" * 32}
 PLACE, KEY_ID = PartitionId("orders-id", 3), KeyId("orders-id", "2027-01-01")
 FACTS = {"place": PLACE, "first": 5, "end": 9, "records": 4, "min_ms": 1, "max_ms": 2, "epoch": 7}
 FULL_COMMIT = ArchiveCommit(
-    1,
-    "",
-    "a-writer",
-    1000,
-    2,
-    "a-kafka",
+    number=1,
+    previous="",
+    writer="a-writer",
+    time_ms=1000,
+    timeline=2,
+    kafka_id="a-kafka",
     names={"orders-id": "orders"},
     positions={PLACE: ArchivePosition(9, 7, 1, 2, 3, 4)},
     base_ms=500,
     chunks=[Chunk(PLACE, 5, 9, 4, 1, 2, 7, KEY_ID, Pack("packs/2027-01-01/a", "v1", 99, b"s" * 32), 0, 99, True)],
     gaps=[Gap(PLACE, 0, 5, GapCause.EXPIRED)],
     point=RestorePoint(
-        900,
-        [TopicAtPoint("orders-id", "orders", 3, {"retention.ms": "5"}, [0, 5], [0, 9])],
-        {"billing": {PLACE: 6}},
-        [AclBinding("Topic", "orders", "Literal", "User:a", "*", "Read", "Deny")],
+        time_ms=900,
+        topics=[
+            TopicAtPoint(
+                topic_id="orders-id",
+                name="orders",
+                replicas=3,
+                config={"retention.ms": "5"},
+                starts=[0, 5],
+                ends=[0, 9],
+            )
+        ],
+        groups={"billing": {PLACE: 6}},
+        acls=[AclBinding("Topic", "orders", "Literal", "User:a", "*", "Read", "Deny")],
         streams_metadata={"billing": {PLACE: "AgAAAAAAAAAF"}},
         other_metadata=("audit",),
         defaults={"cleanup.policy": "compact"},
@@ -74,7 +83,7 @@ AMENDMENTS = [
     NewTimeline(2, "a-kafka", 1),
     ErasedKey("uid", b"s" * 32, b"d" * 32, {PLACE: 9}),
     ReplacedKey(KEY_ID, "listings/a", 1, ("uid",)),
-    ArchiveExpiry(5, {"orders-id": 2}),
+    ArchiveExpiry(first_commit=5, kept={"orders-id": 2}),
 ]
 
 
@@ -85,7 +94,13 @@ def open_chain(bucket: MemoryBucket) -> CommitChain:
 async def write_commits(count: int, *, versioned: bool = True) -> MemoryBucket:
     bucket, digest = MemoryBucket(versioned=versioned), ""
     for number in range(1, count + 1):
-        digest = (await open_chain(bucket).append(ArchiveCommit(number, digest, "first", number, 1, "kafka"))).digest
+        digest = (
+            await open_chain(bucket).append(
+                ArchiveCommit(
+                    number=number, previous=digest, writer="first", time_ms=number, timeline=1, kafka_id="kafka"
+                )
+            )
+        ).digest
     return bucket
 
 
@@ -211,7 +226,7 @@ async def test_the_head_is_found_after_the_first_commits_have_expired(lists, mon
         slept = open_chain(bucket)
     else:
         stop_listing(monkeypatch)
-        await AmendmentChain(bucket.open(), "an-archive", INDEX_KEYS).append(ArchiveExpiry(41))
+        await AmendmentChain(bucket.open(), "an-archive", INDEX_KEYS).append(ArchiveExpiry(first_commit=41))
     for number in range(1, 41):
         bucket.lose(commit_name(number))
     assert (await open_chain(bucket).find_head()).number == 60
@@ -253,7 +268,9 @@ async def test_an_overwritten_commit_in_a_bucket_without_versions_is_damage():
         await open_chain(bucket).find_head()
 
 
-@pytest.mark.parametrize("witness", ["caller", "itself", "summary", NewTimeline(2, "k", 64), ArchiveExpiry(64)])
+@pytest.mark.parametrize(
+    "witness", ["caller", "itself", "summary", NewTimeline(2, "k", 64), ArchiveExpiry(first_commit=64)]
+)
 async def test_a_chain_that_ends_below_a_known_commit_was_cut_off(witness):
     bucket = await write_commits(64)
     chain = open_chain(bucket)

@@ -101,7 +101,7 @@ async def serve_archive(*, is_copy):
             stored.version = f"copy-of-{stored.version}"
     served = ServedBucket(archive.bucket)
     async with RawTestServer(served.respond, host="127.0.0.1") as server:
-        store = open_store(BucketAddress("s3://acme", str(server.make_url("")), credentials=CREDENTIALS))
+        store = open_store(BucketAddress(url="s3://acme", endpoint=str(server.make_url("")), credentials=CREDENTIALS))
         repository = await ArchiveRepository.open(store, archive.root_key)
         await read_archived(repository, orders, 0, end=1)
         served.pack_requests.clear()

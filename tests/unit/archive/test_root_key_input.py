@@ -77,7 +77,7 @@ async def test_a_key_manager_in_a_namespace_over_tls_tells_an_ended_token_a_seal
     await server.start_server(ssl=context)
     try:
         url = str(server.make_url("/v1/"))
-        root = VaultRootKey(VaultAddress(url, namespace="team", ca=ca, token="mine\n"))
+        root = VaultRootKey(VaultAddress(url=url, namespace="team", ca=ca, token="mine\n"))
         await root.create("id")
         valid.clear()
         with pytest.raises(ArchiveKeyError, match=r"^Vault at https://.* Renew the token.* mount"):
@@ -86,8 +86,8 @@ async def test_a_key_manager_in_a_namespace_over_tls_tells_an_ended_token_a_seal
         with pytest.raises(KeyManagerUnreachableError, match=r"^Vault at https://.* Unseal"):
             await root.create("id")
         with pytest.raises(ArchiveKeyError, match="configure the server's CA"):
-            await VaultRootKey(VaultAddress(url, token="any")).create("id")
+            await VaultRootKey(VaultAddress(url=url, token="any")).create("id")
         with pytest.raises(ArchiveKeyError, match="token for Vault is missing or invalid"):
-            VaultRootKey(VaultAddress(url, token=" "))
+            VaultRootKey(VaultAddress(url=url, token=" "))
     finally:
         await server.close()

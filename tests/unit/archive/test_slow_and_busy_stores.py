@@ -63,7 +63,7 @@ async def serve():
 
 
 def open_at(port, lock=None):
-    return open_store(BucketAddress("s3://acme/main", f"http://127.0.0.1:{port}", credentials=AWS), lock)
+    return open_store(BucketAddress(url="s3://acme/main", endpoint=f"http://127.0.0.1:{port}", credentials=AWS), lock)
 
 
 @pytest.fixture

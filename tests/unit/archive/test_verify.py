@@ -158,7 +158,7 @@ async def test_batches_that_were_wrong_before_they_were_sealed_are_found(archive
 async def test_expiry_without_a_base_leaves_the_newest_point_uncovered(archive):
     archive.copy_base("orders-id", 0, 0, 8)
     await archive.commit(point=True)
-    await archive.catalog.amend(ArchiveExpiry(5))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=5))
     (finding,) = (await check(archive)).findings
     assert (finding.place, finding.first, finding.end) == (PartitionId("orders-id", 1), 0, 8)
     assert "newest restore point" in finding.message
@@ -197,7 +197,7 @@ async def test_what_expires_or_is_written_again_before_any_of_its_requests_is_no
     await archive.repository.keyrings.drop([old_key])
     await archive.commit(point=True)
     await archive.catalog.summarize()
-    await archive.catalog.amend(ArchiveExpiry(11))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=11))
     later = {name: versions for name, versions in archive.bucket.objects.items() if name not in doomed}
 
     async def jump():

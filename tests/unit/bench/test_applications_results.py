@@ -81,7 +81,9 @@ def test_each_way_to_report_a_gap_is_counted(changes):
 def test_the_gaps_in_a_promotions_own_warnings_are_counted_once_each():
     hole = ArchiveHole("clicks", "a", 0, 3, 9)
     gap = ArchiveHole("clicks-teams-by-team-repartition", "b", 1, 100, 125)
-    warnings = StandbyProgress(1, 1, [], {}, [hole], [gap], []).list_warnings()
+    warnings = StandbyProgress(
+        commit=1, oldest_commit=1, filling=[], outdated={}, holes=[hole], gaps=[gap], mixed=[]
+    ).list_warnings()
     assert count_gaps(replace(QUIET, messages=[*warnings, *warnings])) == 2
 
 

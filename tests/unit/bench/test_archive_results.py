@@ -55,12 +55,24 @@ def test_a_restore_has_the_records_before_its_point_and_a_group_resumes_at_the_s
     def make_reads(values, step):
         return [Read(0, step * number, None, value.encode(), 0, ()) for number, value in enumerate(values)]
 
-    route, access = TopicRoute("old", "", "new", "", "new", 0), KafkaAccess(())
-    assignment = Assignment("", access, access, "", "", (route,), (Slice(0, 0, 0, 6, 0),), bookmarks=((0, 1),))
+    route, access = (
+        TopicRoute(source="old", source_id="", target="new", target_id="", positions="new", max_batch_bytes=0),
+        KafkaAccess(()),
+    )
+    assignment = Assignment(
+        name="",
+        source=access,
+        target=access,
+        group="",
+        transactional_id_prefix="",
+        routes=(route,),
+        slices=(Slice(topic=0, partition=0, start=0, end=6, shard=0),),
+        bookmarks=((0, 1),),
+    )
     found = check_restore(
         BenchRestore(7, assignment, Path()),
         {("billing", "old", 0): 1},
-        {NEW: CommittedPosition(6, bookmarks=(0, resumes_at, 3))},
+        {NEW: CommittedPosition(offset=6, bookmarks=(0, resumes_at, 3))},
         {OLD: make_reads("abcd", 2)},
         {NEW: make_reads(restored, 1)},
     )

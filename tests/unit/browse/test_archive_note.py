@@ -38,7 +38,14 @@ async def test_an_archive_is_named_if_it_selects_the_topic_and_reaches_the_range
         return [body]
 
     place = TopicPlace(next(iter(clusters_of(body))), topic, None)
-    within = ResolvedRange("", (), from_ms, expired=expired)
-    context = SearchContext(SimpleNamespace(list=list_archives), place, None, topic, RecordSchemas(), within)
-    notes = await context.explain_result(SearchSelection(), SearchProgress(1, matches=1))
+    within = ResolvedRange(topic_id="", spans=(), from_ms=from_ms, expired=expired)
+    context = SearchContext(
+        kube=SimpleNamespace(list=list_archives),
+        place=place,
+        session=None,
+        topic=topic,
+        schemas=RecordSchemas(),
+        within=within,
+    )
+    notes = await context.explain_result(SearchSelection(), SearchProgress(offsets=1, matches=1))
     assert ["replay create --archive vault" in note for note in notes] == ([True] if is_named else [])

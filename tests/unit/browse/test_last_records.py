@@ -23,7 +23,9 @@ def find_last(monkeypatch):
                         watch()
 
         monkeypatch.setattr(tail, "read_spans", read)
-        whole = ResolvedRange("id", tuple(PartitionSpan(number, 0, 100) for number in range(len(partitions))))
+        whole = ResolvedRange(
+            topic_id="id", spans=tuple(PartitionSpan(number, 0, 100) for number in range(len(partitions)))
+        )
         return await tail.last_records(None, "orders", count, whole, pytest.fail)
 
     return find

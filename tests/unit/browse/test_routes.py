@@ -44,7 +44,7 @@ class OneServer:
         return sock
 
     def settings(self, host: str) -> ConnectionSettings:
-        return ConnectionSettings((f"{host}:9093",), tls=True, ca_pem=self.ca_pem, route=self.connect)
+        return ConnectionSettings(bootstrap_servers=(f"{host}:9093",), tls=True, ca_pem=self.ca_pem, route=self.connect)
 
 
 @pytest.fixture
@@ -98,6 +98,6 @@ async def test_without_tls_a_name_inside_kubernetes_is_trusted_only_if_there_is_
 ) -> None:
     monkeypatch.setattr("sluice.browse.route.find_direct_obstacle", AsyncMock(return_value=None))
     monkeypatch.setattr(PodRoute, "survey", AsyncMock(side_effect=refusal))
-    inside = ConnectionSettings(("demo-plain-bootstrap.shop.svc:9092",), tls=tls)
+    inside = ConnectionSettings(bootstrap_servers=("demo-plain-bootstrap.shop.svc:9092",), tls=tls)
     async with open_route(Mock(), Mock(), inside) as settings:
         assert (settings.route is not None) == is_forwarded

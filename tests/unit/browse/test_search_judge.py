@@ -23,7 +23,7 @@ def judge(
 ) -> list[JudgedRecords]:
     view = write_batch([Record(0, -1, content_of(*pair)) for pair in pairs], codec)
     groups = _group_candidates(list(split_batches(view, "a batch")), RecordSieve(_list_needles(selection)), None)
-    chosen, span = RecordJudge(selection, schema, ResolvedRange("", ())), PartitionSpan(0, 0, len(pairs))
+    chosen, span = RecordJudge(selection, schema, ResolvedRange(topic_id="", spans=())), PartitionSpan(0, 0, len(pairs))
     return [chosen.select(group, span, None, count_only=False) for group in groups if group]
 
 
@@ -36,7 +36,7 @@ def test_drawn_keys_and_texts_are_found_exactly_where_they_are() -> None:
     for number in range(300):
         pairs = [tuple(draw().encode() if chance.random() < 0.8 else None for _ in "kv") for _ in range(12)]
         keys, text = [draw() for _ in range(chance.choice((0, 1, 4, 5, 9)))], chance.choice((None, draw(1)))
-        found = judge([(key, value) for key, value in pairs], SearchSelection(keys, text=text), codec=number % 5)
+        found = judge([(key, value) for key, value in pairs], SearchSelection(keys=keys, text=text), codec=number % 5)
         assert [(record.offset, record.timestamp) for some in found for record in some.records] == [
             (offset, None)
             for offset, (key, value) in enumerate(pairs)
@@ -50,7 +50,7 @@ def test_a_batch_without_the_bytes_is_not_parsed() -> None:
 
 def test_an_expression_reads_values_with_the_topics_schema() -> None:
     definition = {"type": "record", "name": "Flight", "fields": [{"name": "delay", "type": "int"}]}
-    schema = Schema("Avro", json.dumps(definition), "None")
+    schema = Schema(format="Avro", definition=json.dumps(definition), framing="None")
     (found,) = judge([(None, b"\x02"), (None, b"\x14"), (None, b"")], SearchSelection(where="value.delay > 5"), schema)
     assert [record.offset for record in found.records] == [1]
     assert found.unjudged == 1

@@ -16,7 +16,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.errors import ForbiddenError
 from tests.unit.browse.permitted_objects import DEMO, Objects
 
-SETTINGS = ConnectionSettings(("bootstrap.streaming.svc:9093",))
+SETTINGS = ConnectionSettings(bootstrap_servers=("bootstrap.streaming.svc:9093",))
 FIRST, SECOND, STRANGER = ((f"{pod}.brokers.streaming.svc", 9093) for pod in ("broker-0", "broker-1", "database-0"))
 
 

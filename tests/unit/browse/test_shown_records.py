@@ -79,12 +79,14 @@ class Topic:
         selection.check()
         selection.check_keys(self.schemas.value)
         selection.check_fields(self.schemas.value)
-        whole, span = ResolvedRange("", ()), PartitionSpan(0, 0, len(self.records))
+        whole, span = ResolvedRange(topic_id="", spans=()), PartitionSpan(0, 0, len(self.records))
         judge = RecordJudge(selection, self.schemas.value, whole)
         groups = _group_candidates(self._batches, RecordSieve(_list_needles(selection)), None)
         judged = [judge.select(group, span, None, count_only=False) for group in groups if group]
         found = [record.offset for some in judged for record in some.records]
-        flags = list_replay_flags(whole, selection, SearchProgress(0, unjudged=sum(one.unjudged for one in judged)))
+        flags = list_replay_flags(
+            whole, selection, SearchProgress(offsets=0, unjudged=sum(one.unjudged for one in judged))
+        )
         assert all(join_for_shell([flag]).isprintable() and "\0" not in flag for flag in flags)
         assert self._replay(flags) == found, shlex.join(flags)
         return found
@@ -230,9 +232,11 @@ def test_any_avro_value_and_key(seed):
     parsed, text = parse_plainly(drawing.writer), json.dumps(drawing.writer)
     values = [drawing.draw_value(drawing.writer) for _ in range(3)]
     framed = [FRAME + write(parsed, value) for value in values]
-    versions = (SchemaVersion(SchemaText("Avro", text), 7, None, 1),)
-    of_keys = Schema("Avro", text, "Confluent", 7, versions=versions)
-    of_values = Schema("Avro", text, "Confluent", 7, versions=versions, key_framing="Confluent")
+    versions = (SchemaVersion(SchemaText(format="Avro", definition=text), 7, None, 1),)
+    of_keys = Schema(format="Avro", definition=text, framing="Confluent", schema_id=7, versions=versions)
+    of_values = Schema(
+        format="Avro", definition=text, framing="Confluent", schema_id=7, versions=versions, key_framing="Confluent"
+    )
     topic = Topic([(one, one, ()) for one in framed], RecordSchemas(of_values, of_keys))
     for offset, raw in enumerate(framed):
         fastavro.schemaless_reader(BytesIO(raw[5:]), parsed)
@@ -318,7 +322,7 @@ def draw_message(random, descriptor, kinds):
 def test_any_protobuf_value(seed):
     random, searched = Random(seed), Counter()  # noqa: S311
     definition, kinds = draw_protobuf(random, proto2=seed % 2 == 1)
-    schema = Schema("Protobuf", definition)
+    schema = Schema(format="Protobuf", definition=definition)
     descriptor = compile_schema(schema.text).message
     topic = Topic([(None, draw_message(random, descriptor, kinds), ()) for _ in range(10)], RecordSchemas(schema))
 
@@ -342,13 +346,14 @@ def test_any_protobuf_value(seed):
     [b'{"n":[123456789012345678901234567890,"1"],"a/b":0.10000000000000000001}', b'"a"', b"1e-7", b'{"a":"\\u0000"}'],
 )
 def test_a_value_of_a_json_schema_keeps_its_numbers(raw):
-    topic = Topic([(None, raw, ())], RecordSchemas(Schema("JSONSchema", "{}")))
+    topic = Topic([(None, raw, ())], RecordSchemas(Schema(format="JSONSchema", definition="{}")))
     assert topic.write_again(0) == (raw.replace(b"e-7", b"e-07"),) * 2
     assert Topic([(None, None, ())]).produce(topic.print_json(0), is_json=True).value == raw
 
 
 @pytest.mark.parametrize(
-    ("schema", "raw"), [(Schema("JSONSchema", "{}"), b"null"), (Schema("Avro", '["null"]'), b"\0")]
+    ("schema", "raw"),
+    [(Schema(format="JSONSchema", definition="{}"), b"null"), (Schema(format="Avro", definition='["null"]'), b"\0")],
 )
 def test_a_value_that_is_null_is_not_taken_for_a_tombstone(schema, raw):
     topic = Topic([(b"a", raw, ())], RecordSchemas(schema))
@@ -358,9 +363,11 @@ def test_a_value_that_is_null_is_not_taken_for_a_tombstone(schema, raw):
 
 def test_the_text_has_names_of_enums_and_branches_and_json_keeps_its_shape():
     definition = 'syntax = "proto3"; message A { S s = 1; S t = 2; } enum S { NEW = 0; SHIPPED = 2; }'
-    (shown,) = Topic([(None, b"\x08\2\x10\7", ())], RecordSchemas(Schema("Protobuf", definition))).shown
+    (shown,) = Topic(
+        [(None, b"\x08\2\x10\7", ())], RecordSchemas(Schema(format="Protobuf", definition=definition))
+    ).shown
     assert (format_part(shown.value), shown.as_json()["value"]) == ('{"s":"SHIPPED","t":7}', {"s": 2, "t": 7})
-    union = RecordSchemas(Schema("Avro", '{"type": "array", "items": ["string", "bytes"]}'))
+    union = RecordSchemas(Schema(format="Avro", definition='{"type": "array", "items": ["string", "bytes"]}'))
     (shown,) = Topic([(None, b"\4\0\2a\2\2\xff\0", ())], union).shown
     assert format_part(shown.value) == '["a",{"bytes":"/w=="}]'
     assert (shown.as_json()["value"], shown.as_json()["valueTypes"]) == (["a", "/w=="], {"/1": "bytes"})

@@ -15,7 +15,7 @@ from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.connection import Connection
 
-SETTINGS = ConnectionSettings(("demo-bootstrap.shop.svc:9092",))
+SETTINGS = ConnectionSettings(bootstrap_servers=("demo-bootstrap.shop.svc:9092",))
 
 
 class OpenConnection:

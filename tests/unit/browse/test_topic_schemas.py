@@ -40,7 +40,10 @@ async def test_an_open_registry_has_the_versions_of_keys_and_values():
 
 
 async def test_a_registry_with_a_secret_is_not_asked_and_the_topics_own_version_remains():
-    registry, status = StandInRegistry(), SchemaStatus(id=4, version=2, hash=hash_text(SchemaText("Avro", '"long"')))
+    registry, status = (
+        StandInRegistry(),
+        SchemaStatus(id=4, version=2, hash=hash_text(SchemaText(format="Avro", definition='"long"'))),
+    )
     with serve(registry) as url:
         secured = {"url": url, "secretName": "registry"}
         own, none = await find(secured, FOLLOW | {"definition": '"long"'}, status), await find(secured, FOLLOW, status)

@@ -53,14 +53,14 @@ ORDER = {
 def write_avro(fields, value):
     schema = {"type": "record", "name": "Order", "fields": [{"name": name, "type": of} for name, of in fields.items()]}
     fastavro.schemaless_writer(payload := BytesIO(), schema, value)
-    return AvroSchema(SchemaText("Avro", json.dumps(schema))), payload.getvalue()
+    return AvroSchema(SchemaText(format="Avro", definition=json.dumps(schema))), payload.getvalue()
 
 
 @cache
 def write_order(kind):
     if kind == "Avro":
         return write_avro(AVRO_FIELDS, ORDER)
-    schema = ProtobufSchema(SchemaText("Protobuf", PROTO))
+    schema = ProtobufSchema(SchemaText(format="Protobuf", definition=PROTO))
     return schema, json_format.ParseDict(ORDER, GetMessageClass(schema.message)()).SerializeToString()
 
 

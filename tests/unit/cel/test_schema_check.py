@@ -161,11 +161,20 @@ def test_json_that_nothing_validates_can_be_searched_for_records_that_break_its_
     assert check("JSON", "dyn(value).id == 17") == (None, None)
 
 
-OLD, NEW = (SchemaText("Avro", json.dumps(make_record("Order", id="long", **{n: "long"}))) for n in ("cents", "total"))
+OLD, NEW = (
+    SchemaText(format="Avro", definition=json.dumps(make_record("Order", id="long", **{n: "long"})))
+    for n in ("cents", "total")
+)
 
 
 def test_a_selection_never_sees_a_field_that_only_an_earlier_version_has():
-    schema = Schema("Avro", NEW.definition, "Confluent", 2, versions=(SchemaVersion(OLD, 1), SchemaVersion(NEW, 2)))
+    schema = Schema(
+        format="Avro",
+        definition=NEW.definition,
+        framing="Confluent",
+        schema_id=2,
+        versions=(SchemaVersion(OLD, 1), SchemaVersion(NEW, 2)),
+    )
     assert "each value is read with the current version" in check(schema, "value.cents > 1").refusal
     refusal, warning = check(schema, "has(value.cents) ? value.cents > 100 : value.total > 1")
     assert refusal is None
@@ -174,8 +183,13 @@ def test_a_selection_never_sees_a_field_that_only_an_earlier_version_has():
 
 
 def test_json_without_ids_is_seen_in_the_shape_of_any_version():
-    old, new = (SchemaText("JSONSchema", json.dumps(make_closed(id={"type": kind}))) for kind in ("integer", "string"))
-    schema = Schema("JSONSchema", new.definition, versions=(SchemaVersion(old, 1), SchemaVersion(new, 2)))
+    old, new = (
+        SchemaText(format="JSONSchema", definition=json.dumps(make_closed(id={"type": kind})))
+        for kind in ("integer", "string")
+    )
+    schema = Schema(
+        format="JSONSchema", definition=new.definition, versions=(SchemaVersion(old, 1), SchemaVersion(new, 2))
+    )
     assert check(schema, "value.id == 17") == (None, None)
     assert check(replace(schema, framing="Confluent", schema_id=2), "value.id == 17").refusal
 
@@ -197,4 +211,4 @@ def test_an_id_has_to_be_a_field_that_can_identify_a_record():
 
 
 def test_an_invalid_schema_refuses_no_expression():
-    assert check(Schema("Avro", "{"), "value.id == 17") == (None, None)
+    assert check(Schema(format="Avro", definition="{"), "value.id == 17") == (None, None)

@@ -151,7 +151,9 @@ def test_avro():
             drawing.writer["fields"] = [{"name": f"n{number}", "type": one} for number, one in enumerate(LOGICAL)]
         parsed = parse_plainly(drawing.writer)
         payloads = [write(parsed, drawing.draw_value(drawing.writer)) for _ in range(6)]
-        confirm_findings(drawing.random, SchemaText("Avro", json.dumps(drawing.writer)), payloads, seen)
+        confirm_findings(
+            drawing.random, SchemaText(format="Avro", definition=json.dumps(drawing.writer)), payloads, seen
+        )
     assert_both_verdicts_are_common(seen)
 
 
@@ -167,7 +169,7 @@ def test_json_schema():
             first, rest = ({"type": random.sample(json_drawing.TYPES, 3)} for _ in range(2))
             schema = {"type": "array", "minItems": 1, "prefixItems": [first], "items": rest}
         try:
-            compiled = compile_schema(text := SchemaText("JSONSchema", json.dumps(schema)))
+            compiled = compile_schema(text := SchemaText(format="JSONSchema", definition=json.dumps(schema)))
         except ValueError:
             continue  # not in this draft
         valid = [one for one in values if compiled.validator.is_valid(one)]
@@ -207,7 +209,7 @@ def test_protobuf():
     for proto2 in (False, True):
         shapes = [protobuf_drawing.draw_pair(random)[0] for _ in range(min(SCHEMAS // 2, protobuf_drawing.AT_ONCE))]
         compiled = protobuf_drawing.compile_each(shapes, proto2=proto2)
-        texts += [SchemaText("Protobuf", "", descriptors=one.descriptors) for one in compiled]
+        texts += [SchemaText(format="Protobuf", definition="", descriptors=one.descriptors) for one in compiled]
     for text in texts:
         make_message = GetMessageClass(compile_schema(text).message)
         payloads = [fill_message(random, make_message()).SerializePartialToString() for _ in range(4)]

@@ -32,10 +32,10 @@ AVRO_ORDER = make_record(
     customer=["null", make_record("Customer", email="string")],
     next=["null", "Order"],
 )
-AVRO = Schema("Avro", json.dumps(AVRO_ORDER))
+AVRO = Schema(format="Avro", definition=json.dumps(AVRO_ORDER))
 PROTOBUF = Schema(
-    "Protobuf",
-    """
+    format="Protobuf",
+    definition="""
     syntax = "proto3";
     import "google/protobuf/any.proto";
     import "google/protobuf/duration.proto";
@@ -76,4 +76,4 @@ JSON_ORDER = make_closed(
     labels={"type": "object", "additionalProperties": {"type": "string"}},
     open={"type": "object", "properties": {"amount": {"type": "number"}}},
 ) | {"$defs": {"customer": make_closed(email={"type": ["string", "null"]})}}
-JSON = Schema("JSONSchema", json.dumps(JSON_ORDER))
+JSON = Schema(format="JSONSchema", definition=json.dumps(JSON_ORDER))

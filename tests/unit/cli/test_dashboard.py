@@ -388,10 +388,10 @@ def test_an_archive_has_the_keep_in_force_and_the_result_of_its_verification():
 
 async def test_a_search_says_that_text_which_is_copied_from_the_page_may_not_be_found(ask, objects, monkeypatch):
     async def resolve(*_, **__):
-        return ResolvedRange("id", ())
+        return ResolvedRange(topic_id="id", spans=())
 
     async def find_one(*_, **__):
-        yield SearchStep((), SearchProgress(1, matches=1, ended="EndOfRange"))
+        yield SearchStep((), SearchProgress(offsets=1, matches=1, ended="EndOfRange"))
 
     await objects.create({"kind": "MessagingCluster", "metadata": {"namespace": "shop", "name": "demo"}, "spec": {}})
     monkeypatch.setattr(kafka_routes, "open_session", lambda *_: nullcontext(KafkaSession(None, "User shop/reader")))
@@ -404,13 +404,13 @@ async def test_a_search_says_that_text_which_is_copied_from_the_page_may_not_be_
 
 async def test_a_search_takes_a_binary_key_as_it_is_shown_and_says_what_it_saw_instead(ask, objects, monkeypatch):
     async def resolve(*_, **__):
-        return ResolvedRange("id", (PartitionSpan(0, 0, 1),))
+        return ResolvedRange(topic_id="id", spans=(PartitionSpan(0, 0, 1),))
 
     async def sample(*_):
         return [RawRecord(0, 0, 0, b"\0\5", b"a")]
 
     async def find_nothing(*_, **__):
-        yield SearchStep((), SearchProgress(1, ended="EndOfRange"))
+        yield SearchStep((), SearchProgress(offsets=1, ended="EndOfRange"))
 
     await objects.create({"kind": "MessagingCluster", "metadata": {"namespace": "shop", "name": "demo"}, "spec": {}})
     monkeypatch.setattr(kafka_routes, "open_session", lambda *_: nullcontext(KafkaSession(None, "User shop/reader")))
@@ -489,7 +489,11 @@ async def test_a_session_that_cannot_be_opened_is_tried_again():
 
 async def test_a_target_with_fewer_partitions_is_refused_with_a_remedy_that_the_page_has(ask, objects):
     def topic(count):
-        return TopicDescription("t", "id", tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in range(count)))
+        return TopicDescription(
+            "t",
+            "id",
+            tuple(PartitionDescription(id=n, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)) for n in range(count)),
+        )
 
     why = explain_refused_target(Target(topic="t"), [0, 1], topic(2), topic(1))
     ready = {"type": "Ready", "status": "False", "reason": "Refused", "lastTransitionTime": "x"}

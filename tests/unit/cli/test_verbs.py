@@ -325,7 +325,9 @@ def test_a_redrive_warns_once_of_dead_letters_that_nobody_has_sent(
 
 @pytest.mark.parametrize(("flags", "exit_code"), [("", 1), ("--yes", 0)])
 def test_a_redrive_warns_once_of_dead_letters_that_it_would_send_again(shop: Shop, flags: str, exit_code: int) -> None:
-    warning = warn_of_repeats(SharedOffsets("shop/last", "orders", "yesterday", copied=2), has_own_filter=False)
+    warning = warn_of_repeats(
+        SharedOffsets(job="shop/last", target="orders", when="yesterday", copied=2), has_own_filter=False
+    )
     shop.of_dry_run = planned((4, 9))
     shop.of_dry_run["plan"] |= serialize_warnings([warning])
     result = run(f"group redrive billing {flags}")

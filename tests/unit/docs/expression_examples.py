@@ -29,16 +29,19 @@ FAILS = "fails"
 """The result for a record that the expression can't be evaluated for, or that is invalid in a migration."""
 NOVEMBER = 1_793_491_200_000
 """2026-11-01T00:00:00Z"""
-JSON = Schema("JSONSchema", "{}")
+JSON = Schema(format="JSONSchema", definition="{}")
 
 
 def avro(**types):
-    return Schema("Avro", json.dumps(order(**types)))
+    return Schema(format="Avro", definition=json.dumps(order(**types)))
 
 
 def with_status(*names):
     values = " ".join(f"{name} = {number};" for number, name in enumerate(names))
-    return Schema("Protobuf", f'syntax = "proto3"; message Order {{ Status status = 1; }} enum Status {{ {values} }}')
+    return Schema(
+        format="Protobuf",
+        definition=f'syntax = "proto3"; message Order {{ Status status = 1; }} enum Status {{ {values} }}',
+    )
 
 
 def _find_class(schema):
@@ -95,7 +98,7 @@ class Migrates:
     within: str = "…"
 
     def run(self, text):
-        mapping = VersionMapping(1, "Expression", cel=self.within.replace("…", text))
+        mapping = VersionMapping(version=1, by="Expression", cel=self.within.replace("…", text))
         converter = RecordConverter(self.source, self.target, (mapping,))
         written, wrong = converter.convert(_make_columns(self.source, self.value), np.ones(1, np.bool_), 0)
         return FAILS if wrong else _read(self.target, written.data[written.values[0] : written.count_at[0]])
@@ -118,7 +121,10 @@ MILLIS, MICROS = (avro(at={"type": "long", "connect.name": f"io.debezium.time.{n
 DAYS = avro(day={"type": "int", "connect.name": "io.debezium.time.Date"})
 FROM_NOVEMBER = "… >= timestamp('2026-11-01T00:00:00Z')"
 NANOS = avro(at={"type": "long", "logicalType": "timestamp-nanos"})
-EVENTS = Schema("Avro", json.dumps([order(id="long") | {"name": f"shop.{name}"} for name in ("Created", "Deleted")]))
+EVENTS = Schema(
+    format="Avro",
+    definition=json.dumps([order(id="long") | {"name": f"shop.{name}"} for name in ("Created", "Deleted")]),
+)
 NOTED = avro(note=["null", "string"])
 AMOUNTS = [*above("amount", 100, 0.01), Selects({"amount": None}, False), Selects({}, False)]
 NOT_SHIPPED = [Selects({"status": name}, name != "SHIPPED", STATUS) for name in ("NEW", "PAID", "SHIPPED")]

@@ -76,7 +76,7 @@ async def replay(context, admin):
 
 
 async def keys(context, admin):
-    view = KeysView(KeysStatus(), unaudited={Subject.CA: [Rotation(number=2, at=NOW, why="it is due")]})
+    view = KeysView(status=KeysStatus(), unaudited={Subject.CA: [Rotation(number=2, at=NOW, why="it is due")]})
     await rotation._audit(context, CLUSTER, admin, view)
 
 
@@ -151,7 +151,7 @@ async def test_an_act_that_does_not_wait_for_the_log_says_what_is_not_recorded(e
     context, warnings = World.empty().context, []
     context.events = SimpleNamespace(publish=lambda _about, _type, reason, message, **_: warnings.append(message))
     admin = Admin(KafkaRefusedError(Reason.KAFKA_REFUSED, "no right"), retention_ms="1")
-    entry = AuditEntry(AuditFact.TOPIC_DELETED, {"message": "topic orders is deleted"})
+    entry = AuditEntry(fact=AuditFact.TOPIC_DELETED, detail={"message": "topic orders is deleted"})
     await context.audit.try_write([(CLUSTER, entry)], CLUSTER, admin)
     assert warnings == [
         "this entry is missing from the audit log: topic orders is deleted."

@@ -269,7 +269,7 @@ class World:
 
     def connect(self):
         """A new client of the world's Kafka, which needs no MessagingCluster."""
-        return self.make_admin(ConnectionSettings((ADDRESS,)))
+        return self.make_admin(ConnectionSettings(bootstrap_servers=(ADDRESS,)))
 
     def install(self):
         """Lead new connections to this world's Kafkas, until the test ends or another world is used."""

@@ -28,7 +28,11 @@ class Admin:
         return dict(OWN_TOPICS.requests)
 
     async def describe_topics(self, _: list[str]) -> dict[str, TopicDescription]:
-        return {TOPIC: TopicDescription(TOPIC, "id", (PartitionDescription(0, 0, 0, (0, 1, 2), (0, 1, 2)),))}
+        return {
+            TOPIC: TopicDescription(
+                TOPIC, "id", (PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0, 1, 2), isr=(0, 1, 2)),)
+            )
+        }
 
     async def describe_topic_configs(self, keys: dict[str, Any]) -> dict[str, dict[str, ConfigValue]]:
         return {

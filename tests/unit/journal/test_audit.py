@@ -17,7 +17,9 @@ from tests.unit.journal.audit_admin import KEPT, Admin
 
 
 def fact(kind: AuditFact = AuditFact.STARTED, at: str = "1", distinct: str = "", **detail: Any) -> AuditRecord:
-    return AuditRecord(kind, at, "ns/job", "uid", "run", "hash", distinct, detail)
+    return AuditRecord(
+        fact=kind, at=at, job="ns/job", uid="uid", run="run", plan_hash="hash", distinct=distinct, detail=detail
+    )
 
 
 @pytest.fixture(autouse=True)

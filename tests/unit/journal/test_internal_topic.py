@@ -29,7 +29,7 @@ async def topic(kafka):
     network = Network()
     network.add("kafka:9092", kafka)
     with network.installed():
-        admin = KafkaAdmin(ConnectionSettings(("kafka:9092",)))
+        admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=("kafka:9092",)))
         yield InternalTopic(admin, lambda: None, NAME, ())
         await admin.close()
 

@@ -36,7 +36,7 @@ def plan(target: str = "topic-b", **partition: Any) -> ReplayPlan:
 
 
 def entry(key: str, state: LedgerState, found: ReplayPlan, **values: Any) -> LedgerEntry:
-    return LedgerEntry(key, state, "uid", found, 5, "2026", **values)
+    return LedgerEntry(key=key, state=state, uid="uid", plan=found, max_batch_bytes=5, at="2026", **values)
 
 
 def test_fields_that_were_added_since_stand_beside_the_plan() -> None:

@@ -46,10 +46,12 @@ class Coordinator:
 async def test_they_are_committed_in_parts_that_it_takes(who: str) -> None:
     kafka: Any = Coordinator()
     if who == "worker":
-        await ShardTransactions(kafka, "id", "group", 1000).commit_positions(dict.fromkeys(PLACES, Position(7, COUNTS)))
+        await ShardTransactions(kafka, "id", "group", 1000).commit_positions(
+            dict.fromkeys(PLACES, Position(offset=7, counts=COUNTS))
+        )
         assert {type(request) for request in kafka.asked} == {TxnOffsetCommitRequest}, "one transaction has them all"
     else:
-        await recommit_positions(kafka, "group", dict.fromkeys(PLACES, CommittedPosition(7, COUNTS)))
+        await recommit_positions(kafka, "group", dict.fromkeys(PLACES, CommittedPosition(offset=7, counts=COUNTS)))
     parts = [request.topics[0].partitions for request in kafka.asked]
     assert [TopicPartition("orders", one.partition_index) for part in parts for one in part] == PLACES
     sizes = [sum(100 + len(one.committed_metadata.encode()) for one in part) for part in parts]

@@ -28,7 +28,7 @@ class Canned(KafkaAdmin):
     """Answers each kind of request with what it was given, or with what a function makes of request and broker."""
 
     def __init__(self, answers: Mapping[str, Any]) -> None:
-        super().__init__(ConnectionSettings(("a:1",)))
+        super().__init__(ConnectionSettings(bootstrap_servers=("a:1",)))
         self.answers = answers
         self.asked: list[tuple[str, int | None]] = []
 
@@ -59,7 +59,12 @@ def described(name: str, error: int = NO_ERROR) -> SimpleNamespace:
 
 def topic(name: str, *leaders: int | None) -> TopicDescription:
     return TopicDescription(
-        name, "id", tuple(PartitionDescription(n, leader, 0, (0,), (0,)) for n, leader in enumerate(leaders))
+        name,
+        "id",
+        tuple(
+            PartitionDescription(id=n, leader=leader, leader_epoch=0, replicas=(0,), isr=(0,))
+            for n, leader in enumerate(leaders)
+        ),
     )
 
 

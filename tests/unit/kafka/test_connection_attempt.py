@@ -82,7 +82,7 @@ async def test_who_waits_for_a_connection_that_is_closed_is_told_and_not_cancell
 async def test_a_channel_connects_once_for_all_requests(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster()
     monkeypatch.setattr(RequestChannel, "_connect", lambda _: cluster.reach())
-    channel = RequestChannel(ConnectionSettings(("nobody:1",)))
+    channel = RequestChannel(ConnectionSettings(bootstrap_servers=("nobody:1",)))
     tasks = [asyncio.create_task(channel.broker_ids()) for _ in range(5)]
     await asyncio.sleep(0)
     cluster.answers.set()

@@ -37,14 +37,14 @@ def private_tls(tmp_path_factory):
 
 
 async def test_a_diagnosis_names_each_address():
-    told = (await diagnose_connection(ConnectionSettings(("127.0.0.1:1", "127.0.0.1:bad")))).message
+    told = (await diagnose_connection(ConnectionSettings(bootstrap_servers=("127.0.0.1:1", "127.0.0.1:bad")))).message
     assert "can't be reached: 127.0.0.1:1: " in told
     assert "; 127.0.0.1:bad: " in told
 
 
 async def test_a_refused_password_is_told_as_the_broker_says_it():
     async with Brokers() as brokers:
-        error = await diagnose_connection(ConnectionSettings((f"127.0.0.1:{brokers.port}",), **LOGIN))
+        error = await diagnose_connection(ConnectionSettings(bootstrap_servers=(f"127.0.0.1:{brokers.port}",), **LOGIN))
     assert error.code == NOT_ACCEPTED
     assert "mistyped" not in error.message
 
@@ -60,4 +60,7 @@ async def test_a_refused_password_is_told_as_the_broker_says_it():
 )
 async def test_tls_that_doesnt_fit_the_port_isnt_blamed_on_the_password(private_tls, port_has_tls, tls, words):
     async with serve(private_tls if port_has_tls else None) as address:
-        assert words in (await diagnose_connection(ConnectionSettings(address, tls=tls, **LOGIN))).message
+        assert (
+            words
+            in (await diagnose_connection(ConnectionSettings(bootstrap_servers=address, tls=tls, **LOGIN))).message
+        )

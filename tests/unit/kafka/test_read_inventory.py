@@ -19,7 +19,7 @@ def test_replicas_that_a_reassignment_removes_arent_counted() -> None:
 
 async def test_an_import_says_that_it_may_not_list_reassignments() -> None:
     partition = PartitionDescription(id=0, leader=1, leader_epoch=0, replicas=(1, 2), isr=(1,), offline=())
-    admin = AsyncMock(settings=ConnectionSettings(("k:9092",)))
+    admin = AsyncMock(settings=ConnectionSettings(bootstrap_servers=("k:9092",)))
     admin.describe_cluster.return_value.cluster_id = "id"
     admin.describe_topics.return_value = {"orders": TopicDescription("orders", "id", (partition,))}
     admin.each_topic_config.return_value = ResultsByKey({"orders": {}})

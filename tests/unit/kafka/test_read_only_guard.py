@@ -42,9 +42,11 @@ from sluice.plan.kafka_types import (
 from sluice.plan.probe_topic import ProbePlan
 from tests.unit.engine.world import ADDRESS, World
 
-GUARDED: Final = ConnectionSettings(("nowhere:9092",), read_only=True)
+GUARDED: Final = ConnectionSettings(bootstrap_servers=("nowhere:9092",), read_only=True)
 PLACE: Final = TopicPartition("orders", 0)
-ORDERS: Final = TopicDescription("orders", "id", (PartitionDescription(0, 0, 0, (0,), (0,)),))
+ORDERS: Final = TopicDescription(
+    "orders", "id", (PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)),)
+)
 DIRECTORY: Final = "AAAAAAAAAAAAAAAAAAAAAQ"
 ACL: Final = AclBinding("Topic", "orders", "Literal", "User:shop", "*", "Read", "Allow")
 

@@ -18,7 +18,9 @@ from tests.support.certificates import CertificateAuthority
 
 
 def test_secrets_are_not_printed() -> None:
-    settings = ConnectionSettings(("a:1",), tls=True, ca_pem="C1", cert_pem="C2", key_pem="K3", password="P4")
+    settings = ConnectionSettings(
+        bootstrap_servers=("a:1",), tls=True, ca_pem="C1", cert_pem="C2", key_pem="K3", password="P4"
+    )
     assert not any(secret in repr(settings) for secret in ("C1", "C2", "K3", "P4"))
 
 
@@ -32,7 +34,9 @@ def test_secrets_are_not_printed() -> None:
     ],
 )
 def test_the_protocol_follows(tls: bool, mechanism: str | None, protocol: str) -> None:
-    settings = ConnectionSettings(("a:1", "b:2"), tls=tls, sasl_mechanism=mechanism, username="u", password="p")
+    settings = ConnectionSettings(
+        bootstrap_servers=("a:1", "b:2"), tls=tls, sasl_mechanism=mechanism, username="u", password="p"
+    )
     assert settings.kafka_python_config()["security_protocol"] == protocol
 
 
@@ -42,12 +46,14 @@ def test_key_material_is_on_disk_for_no_longer_than_it_takes_to_read(
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     ca = CertificateAuthority("test")
     pair = ca.issue("me")
-    settings = ConnectionSettings(("a:1",), tls=True, ca_pem=ca.ca_pem, cert_pem=pair.cert_pem, key_pem=pair.key_pem)
+    settings = ConnectionSettings(
+        bootstrap_servers=("a:1",), tls=True, ca_pem=ca.ca_pem, cert_pem=pair.cert_pem, key_pem=pair.key_pem
+    )
     context = settings.kafka_python_config()["ssl_context"]
     assert context.verify_mode is ssl.CERT_REQUIRED
     assert context.check_hostname
     assert list(tmp_path.iterdir()) == []
-    broken = ConnectionSettings(("a:1",), tls=True, ca_pem=ca.ca_pem, cert_pem="no", key_pem="no")
+    broken = ConnectionSettings(bootstrap_servers=("a:1",), tls=True, ca_pem=ca.ca_pem, cert_pem="no", key_pem="no")
     with pytest.raises(KafkaUnreachableError, match="can't be used"):
         broken.ssl_context()
     assert list(tmp_path.iterdir()) == []
@@ -56,7 +62,7 @@ def test_key_material_is_on_disk_for_no_longer_than_it_takes_to_read(
 @pytest.mark.parametrize("server", ["host:abc", "host:", "host:0", "host:65536", "[::1", ""])
 def test_an_address_that_is_none_is_the_users_error(server: str) -> None:
     with pytest.raises(KafkaRefusedError, match="host:port") as refused:
-        ConnectionSettings(("fine:9092", server)).kafka_python_config()
+        ConnectionSettings(bootstrap_servers=("fine:9092", server)).kafka_python_config()
     assert refused.value.reason is Reason.INVALID_SPEC
 
 
@@ -66,13 +72,13 @@ def test_an_address_that_is_none_is_the_users_error(server: str) -> None:
 )
 def test_addresses_as_a_console_prints_them_are_refused_with_the_list_to_write(server: str, remedy: str) -> None:
     with pytest.raises(KafkaRefusedError) as refused:
-        ConnectionSettings((server,)).kafka_python_config()
+        ConnectionSettings(bootstrap_servers=(server,)).kafka_python_config()
     assert refused.value.message.endswith(remedy)
 
 
 @pytest.mark.parametrize("server", ["host:9092", "host", "::1", "[::1]", "[::1]:9092"])
 def test_addresses_as_client_libraries_take_them_are_let_through(server: str) -> None:
-    assert ConnectionSettings((server,)).kafka_python_config()["bootstrap_servers"] == [server]
+    assert ConnectionSettings(bootstrap_servers=(server,)).kafka_python_config()["bootstrap_servers"] == [server]
 
 
 @pytest.mark.parametrize(
@@ -92,11 +98,13 @@ def test_an_address_without_port_is_told_with_the_one_that_is_used(server: str, 
 
 def test_we_know_the_principals_that_we_may_be() -> None:
     pair = CertificateAuthority("test").issue("Me")
-    by_certificate = ConnectionSettings(("a:1",), tls=True, cert_pem=pair.cert_pem, key_pem=pair.key_pem)
+    by_certificate = ConnectionSettings(
+        bootstrap_servers=("a:1",), tls=True, cert_pem=pair.cert_pem, key_pem=pair.key_pem
+    )
     # Rules on the broker may make capitals small, or the other way round.
     assert own_names(by_certificate) == {"CN=Me", "Me", "me", "ME"}
-    assert own_names(ConnectionSettings(("a:1",), sasl_mechanism="PLAIN", username="Me")) == {"Me"}
-    assert own_names(ConnectionSettings(("a:1",))) == frozenset()
+    assert own_names(ConnectionSettings(bootstrap_servers=("a:1",), sasl_mechanism="PLAIN", username="Me")) == {"Me"}
+    assert own_names(ConnectionSettings(bootstrap_servers=("a:1",))) == frozenset()
 
 
 def test_a_replay_worker_starts_without_what_only_the_operator_needs() -> None:

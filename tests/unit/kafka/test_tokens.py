@@ -36,7 +36,7 @@ def build_jwt(**claims):
 
 
 def log_in_with(token, **more):
-    return ConnectionSettings(("a:1",), sasl_mechanism="OAUTHBEARER", tokens=token, **more)
+    return ConnectionSettings(bootstrap_servers=("a:1",), sasl_mechanism="OAUTHBEARER", tokens=token, **more)
 
 
 @pytest.mark.parametrize(
@@ -98,7 +98,9 @@ async def fetch_from(answer, **options):
         return answer(request.headers, dict(await request.post()))
 
     async with RawTestServer(handle) as server:
-        return await ClientCredentials(str(server.make_url("/token?key=hidden")), "app", SECRET, **options).fetch()
+        return await ClientCredentials(
+            url=str(server.make_url("/token?key=hidden")), client_id="app", client_secret=SECRET, **options
+        ).fetch()
 
 
 async def test_client_credentials_are_sent_as_the_rfc_says():
@@ -157,7 +159,7 @@ async def test_the_oauth_server_is_asked_through_the_proxy_of_the_environment(mo
         monkeypatch.setenv("HTTPS_PROXY", f"http://me:hidden@127.0.0.1:{proxy.port}")
         monkeypatch.setenv("NO_PROXY", "10.0.0.0/8")
         with pytest.raises(TokenError, match=r"the proxy 127.0.0.1:\d+ refuses the connection") as refused:
-            await ClientCredentials("https://login.test:8443/token", "app", SECRET).fetch()
+            await ClientCredentials(url="https://login.test:8443/token", client_id="app", client_secret=SECRET).fetch()
     assert asked == [("CONNECT", "login.test:8443")]
     assert "hidden" not in refused.value.message
 

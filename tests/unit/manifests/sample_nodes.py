@@ -24,9 +24,9 @@ LISTENERS = [
     ),
 ]
 COMBINED = Node(
-    "demo",
-    "here",
-    NodePool(
+    cluster="demo",
+    namespace="here",
+    pool=NodePool(
         name="nodes",
         roles=[Role.CONTROLLER, Role.BROKER],
         replicas=3,
@@ -35,12 +35,12 @@ COMBINED = Node(
         resources={"requests": {"cpu": "500m", "memory": "2Gi"}, "limits": {"memory": "2Gi"}},
         jvm=Jvm(options=["-XX:+AlwaysPreTouch"]),
     ),
-    0,
+    id=0,
 )
 CONTROLLER = Node(
-    "demo",
-    "here",
-    NodePool(
+    cluster="demo",
+    namespace="here",
+    pool=NodePool(
         name="c",
         roles=[Role.CONTROLLER],
         replicas=3,
@@ -48,7 +48,7 @@ CONTROLLER = Node(
         jvm=Jvm(heap="400m"),
         termination_grace_period_seconds=600,
     ),
-    100,
+    id=100,
 )
 
 

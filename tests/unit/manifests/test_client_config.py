@@ -14,8 +14,10 @@ from sluice.manifests.client_config import (
     user_secret,
 )
 
-TLS = ClientAccess("alice", "kafka:9093", ca_pem="CA\nCA\n", cert_pem="CERT\n", key_pem="KEY\n")
-SCRAM = ClientAccess("alice", "kafka:9094", ca_pem="CA\n", password='se"cret\\')
+TLS = ClientAccess(
+    user_name="alice", bootstrap_servers="kafka:9093", ca_pem="CA\nCA\n", cert_pem="CERT\n", key_pem="KEY\n"
+)
+SCRAM = ClientAccess(user_name="alice", bootstrap_servers="kafka:9094", ca_pem="CA\n", password='se"cret\\')
 
 
 def properties(text: str) -> dict[str, str]:

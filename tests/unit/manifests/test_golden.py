@@ -58,7 +58,9 @@ TEMPLATE = PodTemplate(
 def configuration(node: Node) -> MutableBody:
     found = endpoints(node, LISTENERS, ADVERTISED)
     controllers = [f"{n.host}:{names.CONTROLLER_PORT}" for n in (COMBINED, CONTROLLER)]
-    text = server_properties(node, found, ClusterConfig(controllers, 3, {"num.partitions": "6"}))
+    text = server_properties(
+        node, found, ClusterConfig(controllers=controllers, brokers=3, config={"num.partitions": "6"})
+    )
     return node_files.config_map(node, text, OWNER)
 
 

@@ -93,7 +93,7 @@ def test_ports_and_files_of_others_aren_t_taken_for_those_of_kafka() -> None:
 
 
 def test_workers_of_replays_have_the_account_context_and_variables_that_are_asked_of_them() -> None:
-    objects = WorkerObjects("ReplayJob", "replay", "again", "here", "0123abcd-0", {})
+    objects = WorkerObjects(kind="ReplayJob", noun="replay", name="again", namespace="here", uid="0123abcd-0", owner={})
     asked = {name: FULL[name] for name in ("serviceAccountName", "securityContext", "containerSecurityContext", "env")}
     job = worker_job(objects, "image", 1, 6, template=WorkerPodTemplate.model_validate(asked))
     spec = job["spec"]["template"]["spec"]

@@ -14,7 +14,12 @@ from sluice.manifests.workers import WorkerObjects, credentials_secret, pace_con
 from sluice.worker.errors import ExitCode
 
 OBJECTS = WorkerObjects(
-    "ReplayJob", "replay", "february", "demo", "0a1b2c3d-0000", {"kind": "ReplayJob", "uid": "0a1b2c3d-0000"}
+    kind="ReplayJob",
+    noun="replay",
+    name="february",
+    namespace="demo",
+    uid="0a1b2c3d-0000",
+    owner={"kind": "ReplayJob", "uid": "0a1b2c3d-0000"},
 )
 
 
@@ -130,7 +135,9 @@ _VALUE: Final = re.compile(r"[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?")
 def test_whatever_a_replay_is_called_kubernetes_takes_what_it_consists_of() -> None:
     for name in _names():
         assert _SUBDOMAIN.fullmatch(name)
-        objects = WorkerObjects("ReplayJob", "replay", name, "ns", "0a1b2c3d-0000", {})
+        objects = WorkerObjects(
+            kind="ReplayJob", noun="replay", name=name, namespace="ns", uid="0a1b2c3d-0000", owner={}
+        )
         assert _LABEL.fullmatch(f"{objects.job}-99"), name
         for one in (objects.secret, objects.source, objects.pace, objects.plan(10**6)):
             assert _SUBDOMAIN.fullmatch(one), name
@@ -148,6 +155,6 @@ def test_whatever_a_replay_is_called_kubernetes_takes_what_it_consists_of() -> N
 )
 def test_workers_that_an_earlier_release_started_are_found(name: str, names: tuple[str, ...]) -> None:
     """It took names whose last pod's was a DNS label, too: none with dots."""
-    objects = WorkerObjects("ReplayJob", "replay", name, "ns", "0a1b2c3d-0000", {})
+    objects = WorkerObjects(kind="ReplayJob", noun="replay", name=name, namespace="ns", uid="0a1b2c3d-0000", owner={})
     assert objects.job_names == names
     assert objects.secret == f"{name[:52]}-0a1b2c3d", "running workers read that"

@@ -16,7 +16,7 @@ SINCE = datetime(2026, 11, 25, tzinfo=UTC)
 
 def stateful_set(image: str = "kafka:1", config: str = "config-a", tls: str = "tls-a") -> dict[str, Any]:
     return node_stateful_set(
-        Node("demo", "here", POOL, 0),
+        Node(cluster="demo", namespace="here", pool=POOL, id=0),
         image=image,
         files=NodeFileSources(config, tls, "identity"),
         template=PodTemplate(),

@@ -61,8 +61,10 @@ def test_wrong_variables_are_logged_and_stop_nothing(variables, cause, caplog):
 
 def test_a_span_arrives_under_its_root_with_its_times_and_its_failure():
     root, child = send(
-        FinishedSpan("replay", 1, 1, {}, trace=TRACE, is_root=True),
-        FinishedSpan("transaction", 2, 3.5, {"sluice.shard": 1}, "FencedError", TRACE),
+        FinishedSpan(name="replay", start=1, end=1, attributes={}, trace=TRACE, is_root=True),
+        FinishedSpan(
+            name="transaction", start=2, end=3.5, attributes={"sluice.shard": 1}, error="FencedError", trace=TRACE
+        ),
         OTEL_SERVICE_NAME="mine",
         OTEL_RESOURCE_ATTRIBUTES="site=north",
     )
@@ -73,7 +75,10 @@ def test_a_span_arrives_under_its_root_with_its_times_and_its_failure():
 
 
 def test_a_sampler_leaves_the_spans_of_replays_alone():
-    spans = FinishedSpan("reconcile Topic", 1, 2, {}), FinishedSpan("transaction", 1, 2, {}, trace=TRACE)
+    spans = (
+        FinishedSpan(name="reconcile Topic", start=1, end=2, attributes={}),
+        FinishedSpan(name="transaction", start=1, end=2, attributes={}, trace=TRACE),
+    )
     assert [span.name for span in send(*spans)] == ["reconcile Topic", "transaction"]
     assert [span.name for span in send(*spans, OTEL_TRACES_SAMPLER="always_off")] == ["transaction"]
 

@@ -18,26 +18,26 @@ def external(brokers: int | None) -> Resource[Any, Any]:
 
 
 def test_an_ordinary_topic_is_let_in() -> None:
-    assert list_refusals(topic(replicas=3), None, ClusterView(cluster())) == []
+    assert list_refusals(topic(replicas=3), None, ClusterView(cluster=cluster())) == []
 
 
 def test_a_topic_that_does_not_say_its_replicas_may_be_one_that_exists_with_few() -> None:
-    assert list_refusals(topic(replicas=None), None, ClusterView(cluster(1))) == []
+    assert list_refusals(topic(replicas=None), None, ClusterView(cluster=cluster(1))) == []
 
 
 def test_more_replicas_than_brokers_are_refused_with_both_numbers() -> None:
-    [sentence] = list_refusals(topic(replicas=5), None, ClusterView(cluster(3)))
+    [sentence] = list_refusals(topic(replicas=5), None, ClusterView(cluster=cluster(3)))
     assert "spec.replicas 5 is more than the 3 brokers of MessagingCluster kafka/demo" in sentence
     assert "lower it, or add brokers first" in sentence
 
 
 def test_a_cluster_that_does_not_exist_yet_refuses_nothing() -> None:
-    assert list_refusals(topic(replicas=99), None, ClusterView(None)) == []
+    assert list_refusals(topic(replicas=99), None, ClusterView(cluster=None)) == []
 
 
 def test_an_external_cluster_counts_once_its_brokers_are_known() -> None:
-    assert list_refusals(topic(replicas=3), None, ClusterView(external(None))) == []
-    assert "more than the 2 brokers" in list_refusals(topic(replicas=3), None, ClusterView(external(2)))[0]
+    assert list_refusals(topic(replicas=3), None, ClusterView(cluster=external(None))) == []
+    assert "more than the 2 brokers" in list_refusals(topic(replicas=3), None, ClusterView(cluster=external(2)))[0]
 
 
 def test_brokers_that_are_only_asked_for_count_too() -> None:
@@ -48,15 +48,15 @@ def test_brokers_that_are_only_asked_for_count_too() -> None:
 
 def test_a_topic_that_was_let_in_can_still_be_edited_when_brokers_are_fewer() -> None:
     old, new = topic(replicas=5), topic(replicas=5, config={"retention.ms": "1"})
-    assert list_refusals(new, old, ClusterView(cluster(3))) == []
-    assert list_refusals(topic(replicas=6), old, ClusterView(cluster(3))) != []
+    assert list_refusals(new, old, ClusterView(cluster=cluster(3))) == []
+    assert list_refusals(topic(replicas=6), old, ClusterView(cluster=cluster(3))) != []
 
 
 def test_metadata_changes_and_deletions_go_through_whatever_the_world_looks_like() -> None:
     wrong = topic("a" * 250, replicas=99)
-    assert list_refusals(wrong, wrong, ClusterView(cluster())) == []
+    assert list_refusals(wrong, wrong, ClusterView(cluster=cluster())) == []
     wrong["metadata"]["deletionTimestamp"] = "2026-11-02T00:00:00Z"
-    assert list_refusals(wrong, None, ClusterView(cluster())) == []
+    assert list_refusals(wrong, None, ClusterView(cluster=cluster())) == []
 
 
 def test_an_object_name_too_long_for_kafka_needs_a_topic_name() -> None:
@@ -66,7 +66,7 @@ def test_an_object_name_too_long_for_kafka_needs_a_topic_name() -> None:
 
 def test_dot_and_underscore_collide_and_the_younger_topic_is_refused() -> None:
     elder, younger = topic("a.b", day=1), topic("second", topicName="a_b", day=2)
-    around = ClusterView(cluster(), [parse(elder), parse(younger)])
+    around = ClusterView(cluster=cluster(), neighbours=[parse(elder), parse(younger)])
     [sentence] = list_refusals(younger, None, around)
     assert "a_b collides with a.b of Topic shop/a.b" in sentence
     assert list_refusals(elder, None, around) == []
@@ -74,16 +74,19 @@ def test_dot_and_underscore_collide_and_the_younger_topic_is_refused() -> None:
 
 def test_a_topic_of_a_namespace_that_the_cluster_refuses_stands_in_nobodys_way() -> None:
     stranger, younger = topic("a.b", namespace="elsewhere", day=1), topic("second", topicName="a_b", day=2)
-    assert list_refusals(younger, None, ClusterView(cluster(allowed=("shop",)), [parse(stranger)])) == []
+    assert (
+        list_refusals(younger, None, ClusterView(cluster=cluster(allowed=("shop",)), neighbours=[parse(stranger)]))
+        == []
+    )
 
 
 def test_two_objects_for_one_topic_are_the_engines_business() -> None:
     elder, younger = topic("orders", day=1), topic("second", topicName="orders", day=2)
-    assert list_refusals(younger, None, ClusterView(cluster(), [parse(elder)])) == []
+    assert list_refusals(younger, None, ClusterView(cluster=cluster(), neighbours=[parse(elder)])) == []
 
 
 def test_a_namespace_needs_the_clusters_word() -> None:
-    view = ClusterView(cluster(allowed=("billing",)))
+    view = ClusterView(cluster=cluster(allowed=("billing",)))
     assert list_refusals(topic(namespace="billing"), None, view) == []
     assert list_refusals(topic(namespace="kafka"), None, view) == []
     [sentence] = list_refusals(topic(namespace="shop"), None, view)
@@ -209,7 +212,7 @@ def test_what_only_a_later_release_knows_is_the_crds_to_judge(written: dict[str,
 
 
 def test_what_this_release_knows_is_judged_beside_what_it_does_not_know() -> None:
-    [sentence] = list_refusals(topic(novelty=1, replicas=5), None, ClusterView(cluster(3)))
+    [sentence] = list_refusals(topic(novelty=1, replicas=5), None, ClusterView(cluster=cluster(3)))
     assert "more than the 3 brokers" in sentence
 
 

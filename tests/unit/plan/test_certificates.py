@@ -82,7 +82,7 @@ def test_an_authority_that_cannot_sign_is_an_error_that_says_so() -> None:
 def test_a_node_is_valid_for_every_name_it_is_reached_by() -> None:
     pool = NodePool(name="b", roles=[Role.BROKER], replicas=1, storage=Storage(size="1Gi"))
     listeners = [Listener(name="tls", port=9093), Listener(name="out", port=9095, type=ListenerType.LOAD_BALANCER)]
-    found = node_names(Node("demo", "here", pool, 7), listeners, {"lb.example"})
+    found = node_names(Node(cluster="demo", namespace="here", pool=pool, id=7), listeners, {"lb.example"})
     assert {
         "demo-b-7-0.demo-nodes.here.svc",
         "demo-b-7-0.demo-nodes.here.svc.cluster.local",
@@ -93,7 +93,10 @@ def test_a_node_is_valid_for_every_name_it_is_reached_by() -> None:
         "lb.example",
     } <= found
     controllers = NodePool(name="c", roles=[Role.CONTROLLER], replicas=1, storage=Storage(size="1Gi"))
-    assert not any("bootstrap" in name for name in node_names(Node("demo", "here", controllers, 0), listeners, {"x"}))
+    assert not any(
+        "bootstrap" in name
+        for name in node_names(Node(cluster="demo", namespace="here", pool=controllers, id=0), listeners, {"x"})
+    )
 
 
 @pytest.mark.parametrize("life", [timedelta(days=40), timedelta(days=400)])

@@ -169,7 +169,7 @@ def test_each_field_in_the_hash_of_a_rewind_is_described() -> None:
 
     moves = (PositionMove(TopicPartition("orders", 0), 20, 5),)
     check_fields(
-        [RewindPlan("billing", NOW, "before", moves, {"orders": "id"})],
+        [RewindPlan(group="billing", planned_at=NOW, snapshot="before", moves=moves, topic_ids={"orders": "id"})],
         lambda plan: plan.hash,
         describe,
         among_them={".group", ".moves[].after", ".moves[].place.partition", ".topic_ids[]", ".targets[].offset"},
@@ -180,7 +180,10 @@ def describe_long_rewind(last: tuple[int, int], *, is_dry_run: bool = False) -> 
     """A Rewind of 101 partitions, whose ``last`` move is too small for the table."""
     offsets = [*[(5000, 5)] * 100, last]
     moves = tuple(PositionMove(TopicPartition("orders", number), *pair) for number, pair in enumerate(offsets))
-    status = rewind_status(RewindPlan("billing", NOW, "before", moves, {"orders": "id"}), snapshot=False)
+    status = rewind_status(
+        RewindPlan(group="billing", planned_at=NOW, snapshot="before", moves=moves, topic_ids={"orders": "id"}),
+        snapshot=False,
+    )
     spec = {"mode": "Rewind", "rewind": {"group": "billing", "to": {"at": "Earliest"}}, "dryRun": is_dry_run}
     return describe_rewind_plan(ReplayJobSpec.model_validate(CLUSTER | spec), status)
 
@@ -217,7 +220,21 @@ def test_each_field_in_the_hash_of_a_restore_is_described() -> None:
         )
 
     check_fields(
-        [RestorePlan("archive", "kafka", 5, 9, 0, 1, [], {}, [], 0, [])],
+        [
+            RestorePlan(
+                archive_id="archive",
+                kafka_id="kafka",
+                commit=5,
+                newest_commit=9,
+                point_ms=0,
+                parallelism=1,
+                topics=[],
+                groups={},
+                acls=[],
+                missing=0,
+                warnings=[],
+            )
+        ],
         lambda plan: plan.hash,
         describe,
         among_them={".commit", ".newest_commit", ".missing"},
@@ -239,7 +256,18 @@ class Standby:
     record: StandbyRecord
 
 
-RECORD = StandbyRecord("main", "archive", 1, "east", "west", 1, "", None, random_id="s1", allow_missing=("topics/a",))
+RECORD = StandbyRecord(
+    archive="main",
+    archive_id="archive",
+    timeline=1,
+    primary_kafka_id="east",
+    kafka_id="west",
+    parallelism=1,
+    start_time="",
+    approval=None,
+    random_id="s1",
+    allow_missing=("topics/a",),
+)
 COUNTS_REQUESTS = "cancellations"
 """This field only makes the approvals of a withdrawn request invalid. It changes nothing that a promotion does."""
 

@@ -43,9 +43,9 @@ def test_a_broker_that_is_down_keeps_its_partition_and_is_not_reached() -> None:
         "sluice-probe",
         "",
         (
-            PartitionDescription(0, leader=0, leader_epoch=0, replicas=(0, 1, 2), isr=(0, 2)),
-            PartitionDescription(1, leader=2, leader_epoch=1, replicas=(1, 2, 0), isr=(2, 0)),
-            PartitionDescription(2, leader=2, leader_epoch=0, replicas=(2, 0, 1), isr=(2, 0)),
+            PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0, 1, 2), isr=(0, 2)),
+            PartitionDescription(id=1, leader=2, leader_epoch=1, replicas=(1, 2, 0), isr=(2, 0)),
+            PartitionDescription(id=2, leader=2, leader_epoch=0, replicas=(2, 0, 1), isr=(2, 0)),
         ),
     )
     plan = plan_probe([0, 1, 2], down)

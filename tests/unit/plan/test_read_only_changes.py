@@ -19,7 +19,7 @@ def topic_spec(**fields: object) -> TopicSpec:
 def observed(**config: ConfigValue) -> ObservedTopic:
     partition = PartitionDescription(id=0, leader=0, leader_epoch=1, replicas=(0,), isr=(0,), offline=())
     found = {key.replace("_", "."): value for key, value in config.items()}
-    return ObservedTopic(TopicDescription("orders", "id", (partition,)), found, written=False)
+    return ObservedTopic(topic=TopicDescription("orders", "id", (partition,)), config=found, written=False)
 
 
 def test_a_topic_that_differs_waits_and_names_each_change() -> None:
@@ -44,7 +44,7 @@ def test_a_topic_as_its_spec_says_has_no_problem() -> None:
 
 def test_what_would_be_refused_anyway_is_told_too() -> None:
     spec = topic_spec(partitions=3, config={"segment.ms": "60000"})
-    seen = ObservedTopic(observed().topic, {}, written=True)
+    seen = ObservedTopic(topic=observed().topic, config={}, written=True)
     withheld = withhold_topic_changes(plan_topic("orders", spec, [], seen, BROKERS), seen)
     assert withheld.problem is not None
     assert "set segment.ms from its default to 60000" in withheld.problem.message

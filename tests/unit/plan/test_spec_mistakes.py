@@ -67,7 +67,7 @@ def make_user(host: str) -> dict[str, Any]:
 )
 def test_a_new_setting_that_kafka_would_refuse_is_refused_with_what_to_set(name: str, value: Any, advice: str) -> None:
     body = make_body("Topic", replicas=1, config={name: value})
-    (refusal,) = list_refusals(body, None, ClusterView(OWN))
+    (refusal,) = list_refusals(body, None, ClusterView(cluster=OWN))
     assert advice in refusal
     changed = make_body("Topic", replicas=1, config={name: value, "segment.ms": "1d"})
     assert find_spec_mistakes(changed, body, OWN) == SpecMistakes([], [refusal])
@@ -130,14 +130,16 @@ def test_a_setting_of_a_later_kafka_names_the_version() -> None:
 )
 def test_a_topic_that_probably_is_not_meant_so_is_admitted_with_a_warning(spec: dict[str, Any], warning: str) -> None:
     body = make_body("Topic", **spec)
-    assert list_refusals(body, None, ClusterView(OWN)) == []
-    (found,) = find_warnings(body, None, ClusterView(OWN))
+    assert list_refusals(body, None, ClusterView(cluster=OWN)) == []
+    (found,) = find_warnings(body, None, ClusterView(cluster=OWN))
     assert warning in found
 
 
 @pytest.mark.parametrize("value", [-1, 60000, 100000, "3h", "6h", 43200000, 86400000, "7d", 2592000000])
 def test_a_usual_retention_is_not_taken_for_seconds(value: object) -> None:
-    assert not find_warnings(make_body("Topic", replicas=1, config={"retention.ms": value}), None, ClusterView(OWN))
+    assert not find_warnings(
+        make_body("Topic", replicas=1, config={"retention.ms": value}), None, ClusterView(cluster=OWN)
+    )
 
 
 @pytest.mark.parametrize(
@@ -192,7 +194,7 @@ def test_a_class_in_minutes_or_with_a_minimum_retention_in_years_gets_a_warning_
 )
 def test_a_reference_that_cannot_work_is_refused_unless_it_was_stored(body: dict[str, Any], advice: str) -> None:
     cluster = make_cluster(version="4.3.1")
-    (refusal,) = list_refusals(body, None, ClusterView(cluster))
+    (refusal,) = list_refusals(body, None, ClusterView(cluster=cluster))
     assert advice in refusal
     assert find_spec_mistakes(body, body, cluster) == SpecMistakes([], [refusal])
 

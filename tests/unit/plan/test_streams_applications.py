@@ -13,9 +13,12 @@ PURGED = {"cleanup.policy": "delete", "retention.ms": "-1"}
 def make_point(topics, groups, connect_offsets=()):
     """A restore point in which a topic's id is its name in capitals."""
     return RestorePoint(
-        0,
-        [TopicAtPoint(name.upper(), name, 1, config, [0], [9]) for name, config in topics.items()],
-        {group: {PartitionId(name.upper(), 0): 5 for name in names} for group, names in groups.items()},
+        time_ms=0,
+        topics=[
+            TopicAtPoint(topic_id=name.upper(), name=name, replicas=1, config=config, starts=[0], ends=[9])
+            for name, config in topics.items()
+        ],
+        groups={group: {PartitionId(name.upper(), 0): 5 for name in names} for group, names in groups.items()},
         connect_offsets=frozenset(connect_offsets),
     )
 

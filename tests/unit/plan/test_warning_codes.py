@@ -25,7 +25,7 @@ from sluice.plan.warning_codes import ReplayWarning, WarningCode, Weight, warnin
 PACKAGE = Path(sluice.__file__).parent
 NOW = datetime(2026, 11, 24, 12, tzinfo=UTC)
 PLACE = TopicPartition("orders", 2)
-DIFFERENCE = SchemaDifference(ChangeVerdict.BREAKING, "Order.id", "it is missing")
+DIFFERENCE = SchemaDifference(verdict=ChangeVerdict.BREAKING, field="Order.id", reason="it is missing")
 SAMPLES = {
     "str": "orders",
     "int": 7,
@@ -48,9 +48,9 @@ SAMPLES = {
     "Sequence[Gap]": [Gap(PartitionId("id", 0), 5, 9, GapCause.EXPIRED)],
     "Sequence[Incarnation]": [Incarnation("id", {0: (0, 1000)})],
     "Sequence[OpenTransaction]": [OpenTransaction(0, 77, 900, 0)],
-    "SharedOffsets": SharedOffsets("shop/first", "orders", "by noon", copied=5),
+    "SharedOffsets": SharedOffsets(job="shop/first", target="orders", when="by noon", copied=5),
     "ActiveClients": describe_other_clients("billing", [PLACE]),
-    "Snapshot": Snapshot("nightly", "billing", "2026-11-24T10:00:00Z", {}, {}),
+    "Snapshot": Snapshot(name="nightly", group="billing", taken_at="2026-11-24T10:00:00Z", topic_ids={}, positions={}),
 }
 """A value for each type that a sentence takes."""
 READ_BY_OLD_COMMANDS = {WarningCode.COPIED_BEFORE, WarningCode.UNKNOWN_COPIES}

@@ -88,7 +88,9 @@ async def test_an_old_new_primary_stops_calling_a_reopened_cluster_closed():
 
     bucket = MemoryBucket(versioned=False)
     chains = (await ArchiveRepository.create(bucket.open(), make_root_key())).handovers
-    request = PromotionRequest("plan", PromotionMode.SWITCHOVER, "west", "kafka/demo", 0, token="random")
+    request = PromotionRequest(
+        id="plan", mode=PromotionMode.SWITCHOVER, kafka_id="west", cluster="kafka/demo", time_ms=0, token="random"
+    )
     closed = Handover(stage=HandoverStage.PROMOTED, primary=PrimaryReport(), request=request, final=FinalState(1, {}))
     await chains.write(1, closed)
     await chains.write(2, closed.release("it has taken the archive back"))

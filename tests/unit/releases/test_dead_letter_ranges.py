@@ -19,17 +19,19 @@ from tests.support.released_code import run_in_release
 from tests.unit.plan.replay.filtered_redrives import NOW, SENT, SOME, make_plan
 
 REST = with_gaps(make_plan(14), {0: OffsetRanges.parse("1-8,10-12")})
-COMPLETED = LedgerEntry("shop/job/v1/h", LedgerState.COMPLETED, "uid", make_plan(14), 0, "")
+COMPLETED = LedgerEntry(
+    key="shop/job/v1/h", state=LedgerState.COMPLETED, uid="uid", plan=make_plan(14), max_batch_bytes=0, at=""
+)
 CHOSEN = replace(COMPLETED, group_topics=("orders",)).with_chosen_dismissal(
     REST.model_copy(update={"destinations": []}), {}
 )
 ENTRIES = {
     "filtered": replace(COMPLETED, counts=SENT, handled={0: SOME.offsets}),
-    "the rest": replace(COMPLETED, plan=REST, counts=Counts(3), from_waiting=True),
+    "the rest": replace(COMPLETED, plan=REST, counts=Counts(records=3), from_waiting=True),
     "the rest, around skipped ones": replace(
         COMPLETED,
         plan=with_warnings(REST, [warn_of_unroutable_before_start("shop/first")]),
-        counts=Counts(3),
+        counts=Counts(records=3),
         from_waiting=True,
     ),
     "chosen": CHOSEN,
@@ -136,15 +138,15 @@ def test_a_running_redrive_keeps_its_counts_through_a_rollback_and_another_upgra
     problems = (ProblemCount(ExpressionProblem.NOT_JSON, 2, 4, "no JSON"),)
     counts = replace(SENT, unroutable=1, problems=problems, samples=(invalid_sample(3, "stray"),))
     plan = with_gaps(make_plan(20), {0: OffsetRanges.parse("15-16")})
-    entry = LedgerEntry("key", LedgerState.STARTED, "uid", plan, 0, "")
+    entry = LedgerEntry(key="key", state=LedgerState.STARTED, uid="uid", plan=plan, max_batch_bytes=0, at="")
     progress, pause, metadata, text = run_in_release(
-        continue_redrive, entry.to_json(), Position(14, counts, handled=SOME).metadata
+        continue_redrive, entry.to_json(), Position(offset=14, counts=counts, handled=SOME).metadata
     )
     numbers = [progress[name] for name in ("records", "filtered", "unroutable", "unevaluated", "percent")]
     assert (numbers, len(progress["invalidRecords"]), pause) == ([18, 2, 1, 2, 100], 1, None)
 
     position = Position.committed(20, metadata)
-    assert position.counts == counts + Counts(6)
+    assert position.counts == counts + Counts(records=6)
     assert resume_handled(position.handled, 0, 20) is None, "the ranges don't include what the old worker sent"
     assert LedgerEntry.from_json("key", text).plan == make_plan(20)
 

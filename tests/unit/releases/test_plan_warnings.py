@@ -32,7 +32,7 @@ from tests.unit.plan.replay.planning.plan_inputs import NOW, make_input, spec
 WITHOUT_CODES = (FIRST, SECOND, THIRD, FOURTH)
 WRITTEN = json.loads((Path(__file__).parent / "plan_warnings.json").read_text())
 EMPTY = empty_plan(datetime(2026, 1, 1, tzinfo=UTC))
-REWIND = RewindPlan("billing", NOW, "", (), {})
+REWIND = RewindPlan(group="billing", planned_at=NOW, snapshot="", moves=(), topic_ids={})
 _OF_SHORTER_RANGES = {
     "ArchiveGaps",
     "EmptyUndatedRange",
@@ -49,7 +49,9 @@ def list_written(release):
 
 
 def store_in_ledger(plan):
-    return LedgerEntry("shop/job/v1/h", LedgerState.STARTED, "uid", plan, 1000, "2026").to_json()
+    return LedgerEntry(
+        key="shop/job/v1/h", state=LedgerState.STARTED, uid="uid", plan=plan, max_batch_bytes=1000, at="2026"
+    ).to_json()
 
 
 def store_rewind_in_ledger(plan):
@@ -86,7 +88,7 @@ def test_a_replay_that_an_earlier_release_planned_ends_with_what_its_plan_warned
 
 
 def test_a_plan_keeps_its_hash_when_its_warnings_get_codes():
-    plan = plan_replay(spec(), [make_input(SourcePartition(0, 900, 900))], NOW).plan
+    plan = plan_replay(spec(), [make_input(SourcePartition(earliest=0, stable=900, latest=900))], NOW).plan
     assert with_plan_hash(spec(), with_warnings(plan, list_written(FOURTH))).hash == plan.hash
 
 
@@ -110,10 +112,12 @@ def read_and_store_again(entry, rewind_entry, status):
 
 
 def test_the_previous_release_acts_on_todays_plan_after_a_rollback_and_keeps_its_codes():
-    plan = plan_replay(spec({"from": {"offset": 3}}), [make_input(SourcePartition(5, 900, 950))], NOW).plan
+    plan = plan_replay(
+        spec({"from": {"offset": 3}}), [make_input(SourcePartition(earliest=5, stable=900, latest=950))], NOW
+    ).plan
     warnings = read_warnings(plan)
     assert plan.warning_codes == ["StartDeleted", "OpenTransaction"]
-    rewind = RewindPlan("billing", NOW, "", (), {}, tuple(warnings))
+    rewind = RewindPlan(group="billing", planned_at=NOW, snapshot="", moves=(), topic_ids={}, warnings=tuple(warnings))
     status = {"plan": plan.manifest(), "rewind": rewind_status(rewind, snapshot=False).manifest()}
 
     found = run_in_release(read_and_store_again, store_in_ledger(plan), store_rewind_in_ledger(rewind), status)

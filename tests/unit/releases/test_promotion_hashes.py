@@ -9,7 +9,18 @@ from sluice.plan.standby.request_changes import list_extended_plans, track_promo
 from tests.support.released_code import run_in_release
 
 RECORDS = TypeAdapter(StandbyRecord)
-RECORD = StandbyRecord("main", "id", 1, "east", "west", 1, "", None, cancellations=2, random_id="s1")
+RECORD = StandbyRecord(
+    archive="main",
+    archive_id="id",
+    timeline=1,
+    primary_kafka_id="east",
+    kafka_id="west",
+    parallelism=1,
+    start_time="",
+    approval=None,
+    cancellations=2,
+    random_id="s1",
+)
 FAILOVER = {
     "archive": {"name": "main"},
     "follow": True,

@@ -118,10 +118,31 @@ async def test_an_earlier_release_restores_a_repartition_topic_whose_purged_offs
 
 def make_record_of_a_failover():
     """The record of a standby whose state ends at a restore point."""
-    topic = StandbyTopic("state", "a", "b", 1, {}, 0, False, (PartitionFill(0, 5, 3, 0),), ends_at_point=True)
-    request = PromotionRequest("plan", PromotionMode.FAILOVER, "west", "kafka/demo", 0)
-    record = StandbyRecord("main", "id", 1, "east", "west", 1, "", None, "map", {"state": topic})
-    return replace(record, promotion=ApprovedPromotion(request, None, 8, last_commit=9))
+    topic = StandbyTopic(
+        name="state",
+        source_id="a",
+        target_id="b",
+        replicas=1,
+        config={},
+        erasures=0,
+        is_journal=False,
+        fills=(PartitionFill(0, 5, 3, 0),),
+        ends_at_point=True,
+    )
+    request = PromotionRequest(id="plan", mode=PromotionMode.FAILOVER, kafka_id="west", cluster="kafka/demo", time_ms=0)
+    record = StandbyRecord(
+        archive="main",
+        archive_id="id",
+        timeline=1,
+        primary_kafka_id="east",
+        kafka_id="west",
+        parallelism=1,
+        start_time="",
+        approval=None,
+        map_topic_id="map",
+        topics={"state": topic},
+    )
+    return replace(record, promotion=ApprovedPromotion(request=request, approval=None, commit=8, last_commit=9))
 
 
 @pytest.mark.parametrize("commit", [FOURTH, PREVIOUS])

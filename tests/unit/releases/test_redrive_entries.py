@@ -51,7 +51,9 @@ def hashes_by_start():
 def test_a_redrive_of_waiting_dead_letters_is_recognized_by_its_hash(hashes_by_start, start, is_waiting):
     route = Destination(origin="orders", target="orders", target_id="t", partitions=1)
     plan = PLAN.model_copy(update={"destinations": [route]})
-    earlier = EarlierReplay("shop/morning/v1/h", plan, "", {}, likeness=ReplayHashes.read(hashes_by_start[start]))
+    earlier = EarlierReplay(
+        key="shop/morning/v1/h", plan=plan, at="", copied={}, likeness=ReplayHashes.read(hashes_by_start[start])
+    )
     assert has_waiting_spec(earlier, TOPIC) is is_waiting
 
 
@@ -62,7 +64,16 @@ def test_after_a_rollback_a_dismissal_is_readable_and_a_stop_isnt_taken_for_fina
         entries = [LedgerEntry.from_json("key", text) for text in texts]
         return [(entry.state.value, entry.positions, entry.stopped_at) for entry in entries]
 
-    stopped = LedgerEntry("key", LedgerState.STARTED, "uid", PLAN, 0, "", stopped_at=(7,), from_waiting=True)
+    stopped = LedgerEntry(
+        key="key",
+        state=LedgerState.STARTED,
+        uid="uid",
+        plan=PLAN,
+        max_batch_bytes=0,
+        at="",
+        stopped_at=(7,),
+        from_waiting=True,
+    )
     dismissal = replace(
         stopped, state=LedgerState.COMPLETED, stopped_at=(), plan=PLAN.model_copy(update={"destinations": []})
     )

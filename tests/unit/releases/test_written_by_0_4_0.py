@@ -213,7 +213,7 @@ async def test_a_restores_record_has_its_plan_and_its_result(world):
 
 def test_workers_read_their_assignment_and_options():
     restore = Assignment.from_json(SAMPLES["restore_workers"]["assignment"])
-    assert restore.slices[1] == Slice(1, 0, 5, 17, 0)
+    assert restore.slices[1] == Slice(topic=1, partition=0, start=5, end=17, shard=0)
     assert restore.bookmarks == ((0, 5), (5, 7, 11), (0, 2), (0,))
     assert restore.archive.commits == (8, 8)
     standby = Assignment.from_json(SAMPLES["standby_workers"]["assignment"])

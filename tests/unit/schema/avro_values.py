@@ -33,7 +33,7 @@ def encode_avro(schema: Any, value: Any) -> bytes:
 
 def avro(schema: Any, **imports: Any) -> AvroSchema:
     texts = tuple((name, json.dumps(imported)) for name, imported in imports.items())
-    return AvroSchema(SchemaText("Avro", json.dumps(schema), texts))
+    return AvroSchema(SchemaText(format="Avro", definition=json.dumps(schema), imports=texts))
 
 
 def misfit(schema: AvroSchema, payload: bytes) -> str | None:

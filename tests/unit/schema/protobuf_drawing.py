@@ -56,8 +56,10 @@ def draw_pair(random: Random) -> tuple[dict[str, Any], dict[str, Any]]:
 def compile_each(shapes: list[dict[str, Any]], *, proto2: bool) -> list[ProtobufSchema]:
     """One run of protoc for all messages."""
     messages = "".join(write_message(f"M{number}", shape, proto2=proto2) for number, shape in enumerate(shapes))
-    whole = ProtobufSchema(SchemaText("Protobuf", f'syntax = "proto{2 if proto2 else 3}"; {messages}'))
+    whole = ProtobufSchema(
+        SchemaText(format="Protobuf", definition=f'syntax = "proto{2 if proto2 else 3}"; {messages}')
+    )
     (file,) = FileDescriptorSet.FromString(b64decode(whole.descriptors)).file
     files = ({"name": "a", "syntax": file.syntax or None, "message_type": [message]} for message in file.message_type)
     encoded = (b64encode(FileDescriptorSet(file=[each]).SerializeToString()).decode() for each in files)
-    return [ProtobufSchema(SchemaText("Protobuf", "", descriptors=each)) for each in encoded]
+    return [ProtobufSchema(SchemaText(format="Protobuf", definition="", descriptors=each)) for each in encoded]

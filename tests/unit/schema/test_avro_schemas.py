@@ -92,9 +92,11 @@ def test_whatever_json_is_applied_it_is_a_schema_or_told_why_not(said: Any, valu
 def test_schemas_nested_without_end_are_no_crash() -> None:
     for levels in (200, 4000):
         with pytest.raises(ValueError, match=r"nested deeper|isn't JSON"):
-            AvroSchema(SchemaText("Avro", '{"type":"array","items":' * levels + '"int"' + "}" * levels))
+            AvroSchema(
+                SchemaText(format="Avro", definition='{"type":"array","items":' * levels + '"int"' + "}" * levels)
+            )
         with pytest.raises(ValueError, match=r"nested deeper|isn't JSON"):
-            AvroSchema(SchemaText("Avro", "[" * levels + "]" * levels))
+            AvroSchema(SchemaText(format="Avro", definition="[" * levels + "]" * levels))
     chain = [{"type": "record", "name": "C0", "fields": [{"name": "a", "type": "int"}, {"name": "b", "type": "int"}]}]
     for level in range(1, 2100):
         fields = [{"name": "a", "type": f"C{level - 1}"}, {"name": "b", "type": "int"}]

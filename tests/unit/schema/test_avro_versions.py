@@ -123,7 +123,9 @@ def test_a_projection_keeps_inner_records_whole_and_still_validates_what_it_drop
 
 
 def test_bytes_at_the_top_have_no_length_in_confluents_framing() -> None:
-    bare, text = (AvroSchema(SchemaText("Avro", f'"{kind}"', framed=True)) for kind in ("bytes", "string"))
+    bare, text = (
+        AvroSchema(SchemaText(format="Avro", definition=f'"{kind}"', framed=True)) for kind in ("bytes", "string")
+    )
     assert misfit(bare, b"hello") is None
     assert read(bare, b"hello") == bare.encode(b"hello") == bare.make_converter(text)(b"\nhello") == b"hello"
     assert text.make_converter(bare)(b"hello") == b"\nhello"

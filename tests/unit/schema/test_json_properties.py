@@ -43,7 +43,9 @@ def test_no_drawn_value_breaks_where_the_comparison_finds_nothing() -> None:
         new = copy.deepcopy(old) | ({"$schema": random.choice(DRAFTS)} if seed % 5 == 0 else {})
         change_schema(random, new)
         try:
-            writer, reader = (JsonSchema(SchemaText("JSONSchema", json.dumps(each))) for each in (old, new))
+            writer, reader = (
+                JsonSchema(SchemaText(format="JSONSchema", definition=json.dumps(each))) for each in (old, new)
+            )
         except ValueError:
             continue  # not in this draft
         writes, reads = (

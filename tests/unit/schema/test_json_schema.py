@@ -20,7 +20,7 @@ TEXT, INTEGER = {"type": "string"}, {"type": "integer"}
 
 def compiled(definition: Any, imports: dict[str, Any] | None = None, **more: Any) -> JsonSchema:
     files = tuple((name, json.dumps(file)) for name, file in (imports or {}).items())
-    return JsonSchema(SchemaText("JSONSchema", json.dumps(definition), files, **more))
+    return JsonSchema(SchemaText(format="JSONSchema", definition=json.dumps(definition), imports=files, **more))
 
 
 def record(*required: str, **properties: Any) -> dict[str, Any]:

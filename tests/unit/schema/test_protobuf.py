@@ -28,8 +28,8 @@ MONEY = PROTO3 + "message Money { int64 cents = 1; }"
 IMPORTED = ["shop/money", "confluent/meta", "confluent/type/decimal", "google/type/date"]
 IMPORTED += [f"google/protobuf/{name}" for name in ("timestamp", "duration", "wrappers", "struct")]
 ORDER = SchemaText(
-    "Protobuf",
-    PROTO3
+    format="Protobuf",
+    definition=PROTO3
     + "".join(f'import "{name}.proto";' for name in IMPORTED)
     + """
     message Order {
@@ -50,7 +50,7 @@ ORDER = SchemaText(
     }
     message Refund { confluent.type.Decimal amount = 1; google.type.Date day = 2; }
     """,
-    (("shop/money.proto", MONEY),),
+    imports=(("shop/money.proto", MONEY),),
 )
 
 
@@ -109,7 +109,10 @@ def test_messages_are_found_by_name_and_by_indexes() -> None:
 def test_with_descriptors_no_process_is_started(monkeypatch: pytest.MonkeyPatch) -> None:
     descriptors = ProtobufSchema(ORDER).descriptors
     monkeypatch.delattr(subprocess, "run")
-    assert ProtobufSchema(SchemaText("Protobuf", "", descriptors=descriptors)).validate(b"\x08\x05") is None
+    assert (
+        ProtobufSchema(SchemaText(format="Protobuf", definition="", descriptors=descriptors)).validate(b"\x08\x05")
+        is None
+    )
 
 
 @pytest.mark.parametrize("encoded", [{"definition"}, {"import"}, {"definition", "import"}])
@@ -118,7 +121,11 @@ def test_a_file_can_be_a_descriptor_in_base64_as_registries_have_it(encoded: set
     files = FileDescriptorSet.FromString(b64decode(plain.descriptors)).file
     money, order = (b64encode(file.SerializeToString()).decode() for file in (files[0], files[-1]))
     imports = (("shop/money.proto", money if "import" in encoded else MONEY),)
-    schema = ProtobufSchema(SchemaText("Protobuf", order if "definition" in encoded else ORDER.definition, imports))
+    schema = ProtobufSchema(
+        SchemaText(
+            format="Protobuf", definition=order if "definition" in encoded else ORDER.definition, imports=imports
+        )
+    )
     assert schema.compare(plain) == []
     assert schema.descriptors == plain.descriptors
 
@@ -142,13 +149,15 @@ def test_a_file_can_be_a_descriptor_in_base64_as_registries_have_it(encoded: set
 )
 def test_a_refusal_names_its_cause(definition: str, imports: dict[str, str], cause: str) -> None:
     with pytest.raises(ValueError, match=cause):
-        ProtobufSchema(SchemaText("Protobuf", definition, tuple(imports.items())))
+        ProtobufSchema(SchemaText(format="Protobuf", definition=definition, imports=tuple(imports.items())))
 
 
 def test_no_file_of_the_machine_is_imported(tmp_path: Path) -> None:
     (file := tmp_path / "money.proto").write_text(MONEY)
     with pytest.raises(ValueError, match="isn't among its imports"):
-        ProtobufSchema(SchemaText("Protobuf", PROTO3 + f'import "{file}"; message A {{ Money m = 1; }}'))
+        ProtobufSchema(
+            SchemaText(format="Protobuf", definition=PROTO3 + f'import "{file}"; message A {{ Money m = 1; }}')
+        )
 
 
 @pytest.mark.parametrize(
@@ -163,7 +172,7 @@ def test_only_a_failure_that_the_schema_causes_makes_it_invalid(
 ) -> None:
     monkeypatch.setattr(protobuf_files, "_PROTOC", program)
     with pytest.raises(error, match=cause):
-        ProtobufSchema(SchemaText("Protobuf", f"// {program}"))
+        ProtobufSchema(SchemaText(format="Protobuf", definition=f"// {program}"))
 
 
 LINES = "message L { optional %s n = 1; optional L l = 2; } repeated L a = 1;"
@@ -207,7 +216,9 @@ def changed(side: int, case: int) -> ProtobufSchema:
     """All cases are in one file, which is compiled once."""
     imports = 'import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto";'
     messages = "".join(f"message M{number} {{ {change[side]} }}" for number, change in enumerate(CHANGES))
-    return ProtobufSchema(SchemaText("Protobuf", f'syntax = "proto2"; {imports} {messages}', message=f"M{case}"))
+    return ProtobufSchema(
+        SchemaText(format="Protobuf", definition=f'syntax = "proto2"; {imports} {messages}', message=f"M{case}")
+    )
 
 
 @pytest.mark.parametrize("case", range(len(CHANGES)))
@@ -228,7 +239,9 @@ def test_a_value_that_a_breaking_change_doesnt_affect_is_converted_with_its_unkn
 
 
 def make_schema(body: str, package: str = "shop", message: str | None = None) -> ProtobufSchema:
-    return ProtobufSchema(SchemaText("Protobuf", f'syntax = "proto2"; package {package}; {body}', message=message))
+    return ProtobufSchema(
+        SchemaText(format="Protobuf", definition=f'syntax = "proto2"; package {package}; {body}', message=message)
+    )
 
 
 SALE = "message Order { optional int64 id = 1; optional Money total = 2; } message Money { optional int64 cents = 1; }"
@@ -286,8 +299,8 @@ def test_the_files_of_googles_apis_are_built_in() -> None:
 
 
 def test_without_a_named_message_all_of_the_definition_are_compared() -> None:
-    old = ProtobufSchema(SchemaText("Protobuf", MONEY + "message B { int64 n = 1; } message C {}"))
-    new = SchemaText("Protobuf", MONEY + "message B { bool n = 1; }")
+    old = ProtobufSchema(SchemaText(format="Protobuf", definition=MONEY + "message B { int64 n = 1; } message C {}"))
+    new = SchemaText(format="Protobuf", definition=MONEY + "message B { bool n = 1; }")
     assert [found.field for found in ProtobufSchema(new).compare(old)] == ["B.n", "C"]
     assert ProtobufSchema(replace(new, message="shop.Money")).compare(old) == []
 

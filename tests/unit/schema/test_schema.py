@@ -91,7 +91,7 @@ def test_where_the_topic_says_the_schemas_id_values_of_others_are_invalid(
 
 
 def test_what_a_schema_doesnt_say_earlier_releases_arent_told() -> None:
-    plain = Schema("JSONSchema", "{}")
+    plain = Schema(format="JSONSchema", definition="{}")
     assert plain.as_json() == {"format": "JSONSchema", "definition": "{}", "framing": "None"}
     assert Schema.read(replace(plain, schema_id=0).as_json()).schema_id == 0
     assert plain.hash == content_hash(["JSONSchema", "{}", "None"])

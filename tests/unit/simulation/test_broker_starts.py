@@ -62,7 +62,9 @@ def test_the_start_of_one_broker_does_not_hide_that_the_others_are_unreachable()
 def test_a_failed_connection_for_records_is_reported_as_a_start_too():
     """The audit log and the ledger don't use the admin client's connections."""
     with build_simulation(1) as simulation:
-        admin = simulation.network.make_admin(ConnectionSettings((f"{simulation.kafka.brokers[0].host}:9091",)))
+        admin = simulation.network.make_admin(
+            ConnectionSettings(bootstrap_servers=(f"{simulation.kafka.brokers[0].host}:9091",))
+        )
         admin.explain_start = lambda _: "the broker is starting"
         simulation.starts.delay = 1000
 

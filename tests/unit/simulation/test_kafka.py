@@ -38,7 +38,7 @@ def kafka(clock):
 
 @pytest.fixture
 def admin(kafka):
-    return KafkaAdmin(ConnectionSettings((ADDRESS,)))
+    return KafkaAdmin(ConnectionSettings(bootstrap_servers=(ADDRESS,)))
 
 
 def list_values(kafka, topic="orders"):
@@ -110,8 +110,17 @@ async def test_a_worker_copies_what_is_committed_once_though_an_answer_is_lost(k
         group="job",
         transactional_id_prefix="job",
         limits=WorkerLimits(transaction_bytes=150, buffer_bytes=2000, fetch_bytes=500),
-        routes=(TopicRoute("orders", source.id, "copy", target.id, "orders", 10**6),),
-        slices=(Slice(0, 0, 0, source.partitions[0].end, 0),),
+        routes=(
+            TopicRoute(
+                source="orders",
+                source_id=source.id,
+                target="copy",
+                target_id=target.id,
+                positions="orders",
+                max_batch_bytes=10**6,
+            ),
+        ),
+        slices=(Slice(topic=0, partition=0, start=0, end=source.partitions[0].end, shard=0),),
     )
     await Worker(assignment, Path("/nowhere"), 0).run()
     gc.unfreeze()
@@ -196,7 +205,7 @@ async def test_a_login_needs_its_password_and_sees_what_its_permissions_allow(ka
 
     def log_in(password):
         login = {"sasl_mechanism": "SCRAM-SHA-512", "username": "alice", "password": password}
-        return KafkaAdmin(ConnectionSettings((ADDRESS,), **login))
+        return KafkaAdmin(ConnectionSettings(bootstrap_servers=(ADDRESS,), **login))
 
     assert list(await log_in("secret").describe_topics()) == ["payments"]
     with pytest.raises(KafkaUnreachableError, match="credentials"):

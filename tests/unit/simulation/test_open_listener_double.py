@@ -37,7 +37,7 @@ def kafka(clock):
 def connect(kafka, address):
     network = Network()
     network.add(address, kafka)
-    return network.make_admin(ConnectionSettings((address,)))
+    return network.make_admin(ConnectionSettings(bootstrap_servers=(address,)))
 
 
 def mark(kafka, user):

@@ -16,7 +16,14 @@ from tests.simulation.kafka.listeners import Listeners
 from tests.simulation.kafka.log import Partition
 
 SOURCE, TARGET, GROUP = "source", "target", "group"
-ROUTE = TopicRoute(SOURCE, "AAAAAAAAAAAAAAAAAAAAAQ", TARGET, "AAAAAAAAAAAAAAAAAAAAAg", SOURCE, 10**6)
+ROUTE = TopicRoute(
+    source=SOURCE,
+    source_id="AAAAAAAAAAAAAAAAAAAAAQ",
+    target=TARGET,
+    target_id="AAAAAAAAAAAAAAAAAAAAAg",
+    positions=SOURCE,
+    max_batch_bytes=10**6,
+)
 """For tests that ask no Kafka."""
 SMALL = WorkerLimits(transaction_bytes=150, buffer_bytes=2000, fetch_bytes=500, request_bytes=100, stall_seconds=10)
 BATCHES = 30
@@ -84,8 +91,19 @@ class Brokers(Listeners):
 def assignment(brokers, *, start=0, end=END, **changes):
     """A copy of the source's partition, in transactions of a few batches."""
     access, topics = KafkaAccess((f"127.0.0.1:{brokers.port}",)), brokers.kafka.topics
-    route = TopicRoute(SOURCE, topics[SOURCE].id, TARGET, topics[TARGET].id, SOURCE, 10**6)
-    values = {"limits": SMALL, "routes": (route,), "slices": (Slice(0, 0, start, end, 0),)} | changes
+    route = TopicRoute(
+        source=SOURCE,
+        source_id=topics[SOURCE].id,
+        target=TARGET,
+        target_id=topics[TARGET].id,
+        positions=SOURCE,
+        max_batch_bytes=10**6,
+    )
+    values = {
+        "limits": SMALL,
+        "routes": (route,),
+        "slices": (Slice(topic=0, partition=0, start=start, end=end, shard=0),),
+    } | changes
     return Assignment(name="job", source=access, target=access, group=GROUP, transactional_id_prefix="job", **values)
 
 

@@ -59,7 +59,7 @@ class ArchivedSource:
         return PartitionId(self.brokers.kafka.topics[SOURCE].id, 0)
 
     async def read(self, start: int, end: int) -> list[NewChunk]:
-        settings = ConnectionSettings((f"127.0.0.1:{self.brokers.port}",))
+        settings = ConnectionSettings(bootstrap_servers=(f"127.0.0.1:{self.brokers.port}",))
         source = KafkaSource(BrokerConnections(lambda: settings, "source"))
         try:
             await source.connect()
@@ -380,7 +380,7 @@ async def read_all(source: ArchivedSource, places: Sequence[PartitionId], end: i
     """Read partitions as a feeder does, and return the most bytes that the source held."""
     await source.archive.grant(source.file, dict.fromkeys(places, (0, end)))
     packs = PackReader(source.bucket.open_signed_reader())
-    live = KafkaSource(BrokerConnections(lambda: ConnectionSettings(()), "source"))
+    live = KafkaSource(BrokerConnections(lambda: ConnectionSettings(bootstrap_servers=()), "source"))
     reader = ArchiveSource(ArchiveReading(source.archive.id), source.file, packs, live)
     offsets, most = {TopicPartition("t", place.partition): 0 for place in places}, 0
     while wanted := [WantedBatches("id", p, at, size, LeaderEpochs()) for p, at in offsets.items() if at < end]:
@@ -431,6 +431,10 @@ async def test_the_latest_record_of_each_key_is_migrated_from_archive_and_log(so
     await source.grant()
     source.expire(20)
     schemas = {"read_by": with_versions({1: old}), "read_there": with_versions({2: new})}
-    rules = RecordRules(latest_per_key=True, mappings=(VersionMapping(1, "Rules", 1, guid_of(1), 2),), **schemas)
+    rules = RecordRules(
+        latest_per_key=True,
+        mappings=(VersionMapping(version=1, by="Rules", from_id=1, from_guid=guid_of(1), to_id=2),),
+        **schemas,
+    )
     await source.run(rules=rules, compacted=(TARGET,))
     assert source.brokers.values == [in_front(2) + encode(new, {"id": n, "kind": 7}) for n in (9, END - 1)]

@@ -81,7 +81,9 @@ def test_of_too_many_groups_the_closest_ones_repeat_a_record_and_none_skips_any(
 
 def test_the_most_bookmarks_of_a_huge_partition_fit_into_kafkas_metadata_and_are_read_back() -> None:
     stored = tuple(range(0, (MOST_BOOKMARKS + 1) * 10**9, 10**9))
-    position = Position(7, Counts(**dict.fromkeys(NUMBERS, 10**15)), owner=PartitionOwner(3, 9), bookmarks=stored)
+    position = Position(
+        offset=7, counts=Counts(**dict.fromkeys(NUMBERS, 10**15)), owner=PartitionOwner(3, 9), bookmarks=stored
+    )
     assert len(position.metadata) < 4096
     assert Position.committed(7, position.metadata) == position
 

@@ -31,7 +31,7 @@ ROWS: list[Row] = [(b"k%d" % (n % 2), b'{"n": %d}' % n, [("trace", b"t")], 1_000
 
 
 def specimen(rows: list[Row] = ROWS, **times: int) -> DryRunBatch:
-    return DryRunBatch("orders", 3, bytes(build_batch(rows, base_offset=70, codec=ZSTD)), **times)
+    return DryRunBatch(topic="orders", partition=3, data=bytes(build_batch(rows, base_offset=70, codec=ZSTD)), **times)
 
 
 def test_it_estimates_the_records_that_cannot_be_evaluated_by_cause() -> None:
@@ -72,14 +72,17 @@ def test_what_of_a_batch_lies_outside_of_the_range_counts_for_nothing() -> None:
         DryRunInput({"orders": NO_RULES}, (replace(data, start=74, end=76), replace(data, start=76, end=90)))
     )
     fifth = len(data.data) // 5
-    assert found.batches == (SampledBatch(2, 2, 2, 0, fifth, 5_000), SampledBatch(4, 4, 4, 0, 2 * fifth, 9_000))
+    assert found.batches == (
+        SampledBatch(offsets=2, records=2, taken=2, invalid=0, bytes=fifth, time_ms=5_000),
+        SampledBatch(offsets=4, records=4, taken=4, invalid=0, bytes=2 * fifth, time_ms=9_000),
+    )
     assert [shown["offset"] for shown in found.samples] == [74, 75, 76, 77]
     (gap,) = run_trial(DryRunInput({"orders": NO_RULES}, (replace(data, start=60, end=65),))).batches
     assert (gap.records, gap.taken) == (0, 0), "what stood there was compacted away"
 
 
 def test_invalid_records_are_counted_and_not_shown() -> None:
-    schema = Schema("JSONSchema", json.dumps({"properties": {"n": {"maximum": 6}}}), "None")
+    schema = Schema(format="JSONSchema", definition=json.dumps({"properties": {"n": {"maximum": 6}}}), framing="None")
     (sampled,) = run_trial(
         DryRunInput({"orders": RecordRules(values=ValueRule(schema, "Skip"))}, (specimen(),))
     ).batches
@@ -87,10 +90,12 @@ def test_invalid_records_are_counted_and_not_shown() -> None:
 
 
 def test_dead_letters_are_counted_where_they_would_go() -> None:
-    way = RedriveRoute("orders", "orders", "id", 1, 0)
+    way = RedriveRoute(origin="orders", target="orders", target_id="id", partitions=1, max_batch_bytes=0)
     place = [("__connect.errors.topic", b"orders"), ("__connect.errors.partition", b"0")]
     rows: list[Row] = [(None, value, headers, 0) for value, headers in ((b"1", place), (b'"a"', place), (b"1", []))]
-    values = ValueRule(None, "Skip", by_target=(("orders", Schema("JSONSchema", '{"type": "integer"}')),))
+    values = ValueRule(
+        None, "Skip", by_target=(("orders", Schema(format="JSONSchema", definition='{"type": "integer"}')),)
+    )
     redrive = RedriveRules("Connect", (way,), 3, skip=True)
     trial = DryRunInput({"orders": RecordRules(values=values)}, (specimen(rows),), redrive=redrive)
     (sampled,) = run_trial(DryRunInput.from_json(trial.to_json())).batches
@@ -115,7 +120,8 @@ def test_a_timestamp_that_no_calendar_has_is_none() -> None:
 @pytest.mark.parametrize("data", [b"", b"\0" * 80], ids=["none", "damaged"])
 def test_as_a_process_it_answers_in_json(data: bytes) -> None:
     trial = DryRunInput(
-        {"orders": RecordRules(key=BytesMatch(exact=("k1",)))}, (specimen(), DryRunBatch("orders", 4, data))
+        {"orders": RecordRules(key=BytesMatch(exact=("k1",)))},
+        (specimen(), DryRunBatch(topic="orders", partition=4, data=data)),
     )
     command = [sys.executable, "-m", "sluice.worker.dry_run"]
     done = subprocess.run(command, input=trial.to_json(), capture_output=True, text=True, check=True)

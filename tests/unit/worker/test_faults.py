@@ -260,7 +260,10 @@ async def test_a_quota_slows_down_and_breaks_nothing() -> None:
         brokers.write_source(end=2000, per_batch=100)
         limits = WorkerLimits(transaction_bytes=10**6)
         started = time.monotonic()
-        await run(brokers, assignment(brokers, limits=limits, slices=(Slice(0, 0, 0, 2000, 0),)))
+        await run(
+            brokers,
+            assignment(brokers, limits=limits, slices=(Slice(topic=0, partition=0, start=0, end=2000, shard=0),)),
+        )
         sent = sum(len(request.topic_data[0].partition_data[0].records) for request in brokers.asked[ProduceRequest])
         assert brokers.count(InitProducerIdRequest) == 1
         assert time.monotonic() - started > 0.8 * sent / quota

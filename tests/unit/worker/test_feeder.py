@@ -58,7 +58,13 @@ def partition(number: int, batches: int, rate: RateLimit) -> PartitionCopy:
         destinations=[],
         committed_as=TopicPartition(SOURCE, number),
         selection=PartitionSelection(
-            batches * RECORDS, None, None, 10**6, "here", grain_ms=rate.grain_ms, maximum_rate=rate.maximum_rate
+            end=batches * RECORDS,
+            from_ms=None,
+            to_ms=None,
+            max_batch_bytes=10**6,
+            where="here",
+            grain_ms=rate.grain_ms,
+            maximum_rate=rate.maximum_rate,
         ),
         position=0,
         counts=Counts(),

@@ -27,8 +27,10 @@ PLAN = Assignment(
     target=KafkaAccess(("c:3",), sasl_mechanism="SCRAM-SHA-512", credentials="target"),
     group="g",
     transactional_id_prefix="x",
-    routes=(TopicRoute("s", "id-s", "t", "id-t", "s", 1000),),
-    slices=tuple(Slice(0, n, n * 10, n * 20, n % 2) for n in range(3)),
+    routes=(
+        TopicRoute(source="s", source_id="id-s", target="t", target_id="id-t", positions="s", max_batch_bytes=1000),
+    ),
+    slices=tuple(Slice(topic=0, partition=n, start=n * 10, end=n * 20, shard=n % 2) for n in range(3)),
     from_ms=5,
     limits=WorkerLimits(transaction_ms=10),
 )
@@ -60,13 +62,13 @@ def test_where_nothing_is_asked_of_records_the_plan_is_one_that_earlier_workers_
 
 def test_ten_thousand_partitions_fit_into_a_config_map() -> None:
     wide = Assignment(
-        PLAN.name,
-        PLAN.source,
-        PLAN.target,
-        "g",
-        "x",
-        PLAN.routes,
-        tuple(Slice(0, n, 10**12, 10**12 + n, 0) for n in range(10_000)),
+        name=PLAN.name,
+        source=PLAN.source,
+        target=PLAN.target,
+        group="g",
+        transactional_id_prefix="x",
+        routes=PLAN.routes,
+        slices=tuple(Slice(topic=0, partition=n, start=10**12, end=10**12 + n, shard=0) for n in range(10_000)),
     )
     assert len(wide.to_json()) < 1024 * 1024
 
@@ -122,7 +124,7 @@ def test_files_that_change_while_they_are_read_are_read_again(tmp_path: Path, mo
 
 async def test_a_new_token_ends_no_session_but_a_new_ca_does(monkeypatch: pytest.MonkeyPatch) -> None:
     """Tokens come every few minutes, and a session that follows pointers first reads its whole range."""
-    first = ConnectionSettings(("a:1",), sasl_mechanism="OAUTHBEARER", tokens=Token("first", 300))
+    first = ConnectionSettings(bootstrap_servers=("a:1",), sasl_mechanism="OAUTHBEARER", tokens=Token("first", 300))
     second = replace(first, tokens=Token("second", 400))
     looks = [first, second, replace(second, ca_pem="another")]
     monkeypatch.setattr(credential_renewal, "_REREAD_SECONDS", 0.0)
@@ -131,11 +133,11 @@ async def test_a_new_token_ends_no_session_but_a_new_ca_does(monkeypatch: pytest
 
 
 def test_counts_without_filtered_records_are_as_earlier_workers_wrote_and_read_them() -> None:
-    assert Counts(5, 6).to_offset_metadata() == "r=5;b=6"
-    assert Counts.parse("r=5;b=6") == Counts(5, 6)
+    assert Counts(records=5, bytes=6).to_offset_metadata() == "r=5;b=6"
+    assert Counts.parse("r=5;b=6") == Counts(records=5, bytes=6)
 
 
-@pytest.mark.parametrize("counts", [Counts(), Counts(5, 10**15), Counts(5, 6, 7)])
+@pytest.mark.parametrize("counts", [Counts(), Counts(records=5, bytes=10**15), Counts(records=5, bytes=6, filtered=7)])
 def test_counts_travel_in_the_offsets_metadata(counts: Counts) -> None:
     assert Counts.parse(counts.to_offset_metadata()) == counts
 
@@ -156,9 +158,17 @@ def test_the_ledger_keeps_the_whole_plan() -> None:
         partitions=[PartitionRange(partition=0, start=0, end=10, shard=0)],
         warnings=["careful"],
     )
-    entry = LedgerEntry("ns/job/h", LedgerState.COMPLETED, "uid", plan, 5, "2026", Counts(7, 8, 9))
+    entry = LedgerEntry(
+        key="ns/job/h",
+        state=LedgerState.COMPLETED,
+        uid="uid",
+        plan=plan,
+        max_batch_bytes=5,
+        at="2026",
+        counts=Counts(records=7, bytes=8, filtered=9),
+    )
     assert LedgerEntry.from_json("ns/job/h", entry.to_json()) == entry
     earlier = {name: value for name, value in json.loads(entry.to_json()).items() if name != "filtered"}
-    assert LedgerEntry.from_json("ns/job/h", json.dumps(earlier)) == replace(entry, counts=Counts(7, 8))
+    assert LedgerEntry.from_json("ns/job/h", json.dumps(earlier)) == replace(entry, counts=Counts(records=7, bytes=8))
     with pytest.raises(ValueError, match="is missing the field"):
         LedgerEntry.from_json("ns/job/h", "{}")

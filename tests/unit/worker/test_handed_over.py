@@ -14,14 +14,28 @@ WHOLE = len(VALUES)
 
 
 def test_whose_a_position_is_travels_in_its_metadata() -> None:
-    metadata = Position(7, Counts(5, 6), frozenset({1}), "", 9, PartitionOwner(2, 13)).metadata
+    metadata = Position(
+        offset=7,
+        counts=Counts(records=5, bytes=6),
+        producers=frozenset({1}),
+        pause="",
+        event=9,
+        owner=PartitionOwner(2, 13),
+    ).metadata
     assert metadata == "r=5;b=6;by=1;w=2.13;t=9"
-    assert Position.committed(7, metadata) == Position(7, Counts(5, 6), frozenset({1}), "", 9, PartitionOwner(2, 13))
+    assert Position.committed(7, metadata) == Position(
+        offset=7,
+        counts=Counts(records=5, bytes=6),
+        producers=frozenset({1}),
+        pause="",
+        event=9,
+        owner=PartitionOwner(2, 13),
+    )
 
 
 async def test_it_writes_nothing_of_what_others_have_since() -> None:
     async with Brokers() as brokers:
-        brokers.commit(4, Counts(4, 4).to_offset_metadata(owner=PartitionOwner(1, 0)))
+        brokers.commit(4, Counts(records=4, bytes=4).to_offset_metadata(owner=PartitionOwner(1, 0)))
         with pytest.raises(FencedError, match="partitions were reassigned"):
             await run(brokers)
         assert brokers.values == []
@@ -29,7 +43,7 @@ async def test_it_writes_nothing_of_what_others_have_since() -> None:
 
 async def test_it_goes_on_with_what_was_handed_over_to_it_and_says_whose_it_is() -> None:
     async with Brokers() as brokers:
-        brokers.commit(4, Counts(4, 4).to_offset_metadata(owner=PartitionOwner(1, 0)))
+        brokers.commit(4, Counts(records=4, bytes=4).to_offset_metadata(owner=PartitionOwner(1, 0)))
         await run(brokers, assignment(brokers, sharing=1))
         assert brokers.values == VALUES[4:]
         offset, metadata, *_ = brokers.position
@@ -38,7 +52,7 @@ async def test_it_goes_on_with_what_was_handed_over_to_it_and_says_whose_it_is()
 
 def test_who_begins_too_early_waits() -> None:
     with pytest.raises(DoubtError, match="hasn't been handed over"):
-        Position(0, Counts()).require(PartitionOwner(1, 0), TopicPartition("t", 0))
+        Position(offset=0, counts=Counts()).require(PartitionOwner(1, 0), TopicPartition("t", 0))
 
 
 async def test_a_plan_that_was_never_shared_out_anew_is_read_by_earlier_workers() -> None:

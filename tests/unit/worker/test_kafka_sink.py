@@ -29,7 +29,7 @@ def shared_out(number: int, pace_seconds: float = 0.0) -> PartitionCopy:
         source=TopicPartition(SOURCE, number),
         destinations=DESTINATIONS,
         committed_as=TopicPartition(SOURCE, number),
-        selection=PartitionSelection(20, None, None, 10**6, "here"),
+        selection=PartitionSelection(end=20, from_ms=None, to_ms=None, max_batch_bytes=10**6, where="here"),
         position=0,
         counts=Counts(),
         committed=0,
@@ -46,11 +46,19 @@ def shared_out(number: int, pace_seconds: float = 0.0) -> PartitionCopy:
 
 def sends(partitions: list[PartitionCopy], rate: RateLimit) -> Callable[..., list[Any]]:
     """Takes what is to be sent next to a broker."""
-    plan = Assignment("job", KafkaAccess(()), KafkaAccess(()), "group", "job", (ROUTE,), ())
+    plan = Assignment(
+        name="job",
+        source=KafkaAccess(()),
+        target=KafkaAccess(()),
+        group="group",
+        transactional_id_prefix="job",
+        routes=(ROUTE,),
+        slices=(),
+    )
     sink = KafkaSink(cast(Any, None), plan, 0, rate)
     links = [BrokerLink(node, 0) for node in range(BROKERS)]
     shared = [
-        TargetPartition(place, kafka_uuid(topic_id), links[place.partition % BROKERS], added=True)
+        TargetPartition(place=place, topic_id=kafka_uuid(topic_id), link=links[place.partition % BROKERS], added=True)
         for place, topic_id in DESTINATIONS
     ]
     sink._queues = [(p, shared) for p in partitions]

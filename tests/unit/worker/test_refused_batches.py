@@ -26,7 +26,7 @@ def copy(*pieces: OutputBatch) -> PartitionCopy:
         source=TopicPartition(SOURCE, 3),
         destinations=[],
         committed_as=TopicPartition(SOURCE, 3),
-        selection=PartitionSelection(100, None, None, 10**6, "here"),
+        selection=PartitionSelection(end=100, from_ms=None, to_ms=None, max_batch_bytes=10**6, where="here"),
         position=5,
         counts=Counts(),
         committed=5,

@@ -31,7 +31,14 @@ def plan_redrive(brokers):
         pointer = {"topic": b"orders", "partition": b"0", "offset": b"%d" % (number % 3)}
         headers = tuple((f"__dlq.errors.{name}", value) for name, value in pointer.items())
         brokers.kafka.produce(SOURCE, 0, NewRecord(value=None, headers=headers))
-    way = RedriveRoute("orders", TARGET, brokers.kafka.topics[TARGET].id, 1, 10**6, origin.id)
+    way = RedriveRoute(
+        origin="orders",
+        target=TARGET,
+        target_id=brokers.kafka.topics[TARGET].id,
+        partitions=1,
+        max_batch_bytes=10**6,
+        origin_id=origin.id,
+    )
     return assignment(brokers, end=END, redrive=RedriveRules("ShareGroup", (way,), 3, skip=False))
 
 

@@ -24,8 +24,18 @@ def test_it_stops_in_time_though_kafka_doesnt_answer(
     with socket.create_server(("127.0.0.1", 0)) as silent, ThreadPoolExecutor() as beside:
         silent.settimeout(30)
         access = KafkaAccess((f"127.0.0.1:{silent.getsockname()[1]}",))
-        route = TopicRoute("s", "id-s", "t", "id-t", "s", 1000)
-        plan = Assignment("job", access, access, "g", "g", (route,), (Slice(0, 0, 0, 10, 0),))
+        route = TopicRoute(
+            source="s", source_id="id-s", target="t", target_id="id-t", positions="s", max_batch_bytes=1000
+        )
+        plan = Assignment(
+            name="job",
+            source=access,
+            target=access,
+            group="g",
+            transactional_id_prefix="g",
+            routes=(route,),
+            slices=(Slice(topic=0, partition=0, start=0, end=10, shard=0),),
+        )
         (tmp_path / "plan.json").write_text(plan.to_json())
 
         def stop_when_connected() -> socket.socket:

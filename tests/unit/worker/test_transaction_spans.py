@@ -65,7 +65,7 @@ def test_a_redriven_record_keeps_its_one_traceparent():
 
 
 def test_a_migrated_record_keeps_its_traceparent():
-    mapping = VersionMapping(1, "Expression", to_id=12, cel="value")
+    mapping = VersionMapping(version=1, by="Expression", to_id=12, cel="value")
     rows = [(None, b'{"id": 7, "text": "a"}', [TRACEPARENT], 0)]
-    ((_, value, headers, _),) = rows_of(convert(rows, mapping, source=Schema("JSONSchema", "{}")))
+    ((_, value, headers, _),) = rows_of(convert(rows, mapping, source=Schema(format="JSONSchema", definition="{}")))
     assert (value[:5], headers) == (b"\0\0\0\0\x0c", [TRACEPARENT])

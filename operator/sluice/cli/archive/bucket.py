@@ -86,7 +86,7 @@ def _build_address(url: str, flags: BucketFlags) -> BucketAddress:
             " archive show NAME",
             2,
         )
-    cloud = BucketAddress(url).location.cloud
+    cloud = BucketAddress(url=url).location.cloud
     has_credentials = any(_are_all_set(names) for names in _LOGINS[cloud])
     if not has_credentials and not flags.machine_identity:
         choices = ", or ".join(" and ".join(names) for names in _LOGINS[cloud])
@@ -98,7 +98,14 @@ def _build_address(url: str, flags: BucketFlags) -> BucketAddress:
     if cloud == "GCS" and (path := os.environ.get(_GOOGLE_FILE)):
         keys = {_GOOGLE_FILE: read_small_file(Path(path), _GOOGLE_FILE).decode(errors="replace")}
     ca = _read_ca(flags.ca_file or (keys.get("AWS_CA_BUNDLE") if cloud == "S3" else None))
-    return BucketAddress(url, flags.endpoint, flags.region, keys, ca, flags.machine_identity)
+    return BucketAddress(
+        url=url,
+        endpoint=flags.endpoint,
+        region=flags.region,
+        credentials=keys,
+        ca=ca,
+        ambient_identity=flags.machine_identity,
+    )
 
 
 def _are_all_set(variables: Iterable[str]) -> bool:
@@ -125,7 +132,9 @@ def _build_root_key(flags: BucketFlags) -> RootKey:
     mount = flags.vault_mount or "transit"
     namespace = os.environ.get("VAULT_NAMESPACE")
     ca = _read_ca(os.environ.get("VAULT_CACERT"))
-    return VaultRootKey(VaultAddress(flags.vault, key_prefix, mount, namespace, ca, token))
+    return VaultRootKey(
+        VaultAddress(url=flags.vault, key_prefix=key_prefix, mount=mount, namespace=namespace, ca=ca, token=token)
+    )
 
 
 async def verify_bucket(repository: ArchiveRepository, output: str | None) -> int:

@@ -109,7 +109,16 @@ def verify(
     Exits with code 0 if the archive is intact, 1 if it is damaged or can't be checked, and 3 if the Job is still
     running after --timeout.
     """
-    flags = BucketFlags(root_key, vault, vault_mount, vault_key_prefix, endpoint, region, ca_file, machine_identity)
+    flags = BucketFlags(
+        root_key=root_key,
+        vault=vault,
+        vault_mount=vault_mount,
+        vault_key_prefix=vault_key_prefix,
+        endpoint=endpoint,
+        region=region,
+        ca_file=ca_file,
+        machine_identity=machine_identity,
+    )
     if "://" in archive:
         from sluice.cli.archive.bucket import run_on_bucket, verify_bucket
 
@@ -211,7 +220,16 @@ def read(
     from sluice.cli.archive.bucket import run_on_bucket
     from sluice.cli.archive.reading import choose_reading
 
-    flags = BucketFlags(root_key, vault, vault_mount, vault_key_prefix, endpoint, region, ca_file, machine_identity)
+    flags = BucketFlags(
+        root_key=root_key,
+        vault=vault,
+        vault_mount=vault_mount,
+        vault_key_prefix=vault_key_prefix,
+        endpoint=endpoint,
+        region=region,
+        ca_file=ca_file,
+        machine_identity=machine_identity,
+    )
     if as_json and output is ManifestFormat.YAML:
         raise typer.BadParameter("set either --json or -o yaml")
     form = "json" if as_json else output.value if output else None

@@ -55,5 +55,7 @@ def client(
 
     if lifetime < 1:
         raise typer.BadParameter("The pod would stop immediately. Set a duration such as 1h.", param_hint="--lifetime")
-    request = ClientRequest(user, command or [], image, lifetime, timeout, context)
+    request = ClientRequest(
+        user=user, command=command or [], image=image, lifetime=lifetime, timeout=timeout, context=context
+    )
     raise typer.Exit(with_kubernetes(run_client)(request, namespace, context))

@@ -79,7 +79,9 @@ def tail(
     if follow and end is not None:
         fail("--follow continues beyond any end of the range: set only one of --follow and --to", _USAGE)
     chosen = RangeFlags(start, end, tuple(partition or ()), read_to_end)
-    request = TailRequest(topic, chosen, last, limit, follow, output.value if output else None)
+    request = TailRequest(
+        topic=topic, range=chosen, last=last, limit=limit, follow=follow, output=output.value if output else None
+    )
     raise typer.Exit(asyncio.run(run_tail(AccessFlags(cluster, user, config, namespace, context), request)))
 
 
@@ -190,7 +192,7 @@ def produce(
     if is_hex and is_json and not header:
         fail('--hex is for plain lines: with --input json, set "keyForm" or "valueForm" to "hex"', _USAGE)
     separator = key_separator and key_separator.replace(r"\t", "\t")
-    given = InputFlags(is_json, key, separator, headers, partition, is_hex)
+    given = InputFlags(is_json=is_json, key=key, separator=separator, headers=headers, partition=partition, hex=is_hex)
     raise typer.Exit(
         asyncio.run(run_produce(AccessFlags(cluster, user, config, namespace, context), topic, file, given))
     )

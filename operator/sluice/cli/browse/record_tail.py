@@ -22,7 +22,7 @@ from sluice.plan.browse.user_choice import KafkaAction
 _DEFAULT_COUNT: Final = 10
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TailRequest:
     """The argument and flags of ``topic tail``. At most one of ``last`` and ``limit`` is set."""
 

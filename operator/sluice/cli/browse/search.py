@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from sluice.api.objects import ConsumerGroup, Key
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SearchRequest:
     """The argument and flags of ``topic search``."""
 
@@ -68,7 +68,9 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         schemas = await find_topic_schemas(connected.kube, connected.place)
         _note(*schemas.notes)
         within = await check_expression(request.selection, schemas.value, within)  # may add a note to the range
-        context = SearchContext(connected.kube, connected.place, session, topic, schemas, within)
+        context = SearchContext(
+            kube=connected.kube, place=connected.place, session=session, topic=topic, schemas=schemas, within=within
+        )
         selection = await context.resolve_selection(request.selection)
         if unseen := selection.describe_unseen_text(schemas.value):
             within = within.with_note(unseen)
@@ -82,7 +84,9 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
             count_only=request.count,
             unevaluated=request.unevaluated,
         )
-        progress = await _print_steps(steps, SearchProgress(within.offsets), RecordDecoder(schemas), request.output)
+        progress = await _print_steps(
+            steps, SearchProgress(offsets=within.offsets), RecordDecoder(schemas), request.output
+        )
         hints = await context.explain_result(selection, progress)
         can_replay = request.unevaluated is None
         groups = await _find_groups(connected) if progress.matches and can_replay else []

@@ -59,17 +59,19 @@ def search(
     from sluice.plan.browse.search_selection import SearchSelection
 
     selection = SearchSelection(
-        key or (),
-        key_prefix or (),
-        key_regex,
-        key_share,
-        header or (),
-        exclude_replayed,
+        keys=key or (),
+        key_prefixes=key_prefix or (),
+        key_regex=key_regex,
+        key_share=key_share,
+        headers=header or (),
+        exclude_replayed=exclude_replayed,
         where=where,
         text=text,
         hex=is_hex,
     )
     form = output.value if output else None
     chosen = RangeFlags(start, end, tuple(partition or ()), read_to_end)
-    request = SearchRequest(topic, chosen, selection, limit, count, form, unevaluated)
+    request = SearchRequest(
+        topic=topic, range=chosen, selection=selection, limit=limit, count=count, output=form, unevaluated=unevaluated
+    )
     raise typer.Exit(run_search(request, AccessFlags(cluster, user, config, namespace, context)))

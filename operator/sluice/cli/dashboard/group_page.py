@@ -17,7 +17,7 @@ from sluice.plan.browse.group_views import LetterCount, PassedLetters, name_lett
 from sluice.plan.browse.object_views import ObjectSummary, SourcedView, summarise_object
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class GroupPage(SourcedView):
     """A group. ``lag_report`` is None if its offsets are unknown. Only the operator finds ``stuck`` partitions.
 
@@ -53,15 +53,15 @@ async def read_group_page(
     letter_status = group.resource.status.dead_letters if group.resource else None
     stuck = find_condition(group.resource, ConditionType.STUCK) if group.resource else None
     return GroupPage(
-        None if body is None else summarise_object(body, datetime.now(UTC)),
-        tuple(sorted(topics)),
-        group.membership,
-        group.lag_report,
-        tuple(group.resource.status.stuck) if group.resource else (),
-        stuck is not None and stuck.reason == Reason.OPEN_TRANSACTION,
-        None if letters is None else LetterCount(letters, group.waiting_letters),
-        group.passed_letters,
-        tuple(map(str, letter_status.reasons or ())) if letter_status else (),
+        object=None if body is None else summarise_object(body, datetime.now(UTC)),
+        topics=tuple(sorted(topics)),
+        membership=group.membership,
+        lag_report=group.lag_report,
+        stuck=tuple(group.resource.status.stuck) if group.resource else (),
+        waits_for_transaction=stuck is not None and stuck.reason == Reason.OPEN_TRANSACTION,
+        dead_letters=None if letters is None else LetterCount(letters, group.waiting_letters),
+        passed_letters=group.passed_letters,
+        dead_letter_reasons=tuple(map(str, letter_status.reasons or ())) if letter_status else (),
         cluster=group.cluster,
         seen_by=group.seen_by,
         complete=group.complete,

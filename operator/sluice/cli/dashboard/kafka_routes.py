@@ -221,7 +221,14 @@ class KafkaRoutes:
             raise BrowseError(str(error)) from error
         found = await _resolve_search_range(form, session)
         found = await check_expression(typed, schemas.value, found)
-        context = SearchContext(self._kube, await self._find_place(form), session, form.topic, schemas, found)
+        context = SearchContext(
+            kube=self._kube,
+            place=await self._find_place(form),
+            session=session,
+            topic=form.topic,
+            schemas=schemas,
+            within=found,
+        )
         selection = await context.resolve_selection(typed)
         if unseen := selection.describe_unseen_text(schemas.value):
             found = found.with_note(unseen)

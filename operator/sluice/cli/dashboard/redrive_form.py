@@ -45,8 +45,8 @@ async def build_redrive(kube: Kube, form: RedriveForm) -> RequestedRedrive:
         raise BrowseError(f"ConsumerGroup {form.namespace}/{form.group} doesn't exist: choose another group")
     group: ConsumerGroup = parse(body)
     typed = ReplayFlags(
-        form.name,
-        form.cluster.removeprefix(f"{form.namespace}/"),
+        name=form.name,
+        cluster=form.cluster.removeprefix(f"{form.namespace}/"),
         source=None,
         target=None,
         start=None,

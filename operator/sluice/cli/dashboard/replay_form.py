@@ -193,8 +193,8 @@ def _list_rewind_flags(form: RewindForm) -> ReplayFlags:
     if (number := parse_bare_number(goal)) is not None and (time := guess_time(number)) is not None:
         raise BrowseError(f"{goal} may be an offset or a time: write {OFFSET}{goal}, or {format_rfc3339(time)}")
     return ReplayFlags(
-        form.name,
-        form.cluster.removeprefix(f"{form.namespace}/"),
+        name=form.name,
+        cluster=form.cluster.removeprefix(f"{form.namespace}/"),
         source=None,
         target=None,
         start=None,
@@ -210,12 +210,12 @@ def _list_rewind_flags(form: RewindForm) -> ReplayFlags:
 
 def _list_copy_flags(form: CopyForm) -> ReplayFlags:
     return ReplayFlags(
-        form.name,
-        form.cluster.removeprefix(f"{form.namespace}/"),
-        form.topic,
-        form.target,
-        form.start or None,
-        form.end or None,
+        name=form.name,
+        cluster=form.cluster.removeprefix(f"{form.namespace}/"),
+        source=form.topic,
+        target=form.target,
+        start=form.start or None,
+        end=form.end or None,
         accept_reordering=form.ordering == "AcceptReordering",
         skip_superseded=form.ordering == "SkipSuperseded",
         selection=form.build_selection("Exclude" if form.exclude_on_error else None),

@@ -63,7 +63,7 @@ _WILL_NOT_RUN: Final = {
 """The final phases without success that a new replay can have at once, also because of an earlier run."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SelectionFlags(SearchSelection):
     """Selection and provenance of records, as set by flags."""
 
@@ -75,7 +75,7 @@ class SelectionFlags(SearchSelection):
     samples: str | None = None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ReplayFlags:
     """The arguments and flags of ``sluice replay create``."""
 

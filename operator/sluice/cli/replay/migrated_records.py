@@ -117,7 +117,14 @@ async def _read_samples(
         async with aclosing(read_batches(session, planned.source, [span], topic_id=planned.source_id)) as parts:
             batches += [
                 DryRunBatch(
-                    planned.source, sampled.partition, bytes(batch.view), from_ms, to_ms, 1, sampled.start, sampled.end
+                    topic=planned.source,
+                    partition=sampled.partition,
+                    data=bytes(batch.view),
+                    from_ms=from_ms,
+                    to_ms=to_ms,
+                    met=1,
+                    start=sampled.start,
+                    end=sampled.end,
                 )
                 async for part in parts
                 for batch in part.batches

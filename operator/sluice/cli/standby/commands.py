@@ -88,7 +88,14 @@ def switchover(
         raise typer.BadParameter("--deadline has to be between 1m and 7d, or 0 for no limit")
     limit = in_short(deadline * 1000) if deadline else None
     flags = PromotionFlags(
-        PromotionMode.SWITCHOVER, reason.strip(), clients_stopped, dry_run, timeout, context, yes, limit
+        mode=PromotionMode.SWITCHOVER,
+        reason=reason.strip(),
+        clients_stopped=clients_stopped,
+        dry_run=dry_run,
+        seconds=timeout,
+        context=context,
+        yes=yes,
+        deadline=limit,
     )
     raise typer.Exit(run_promotion(cluster, flags, namespace, context))
 
@@ -126,7 +133,13 @@ def failover(
     if reason is not None and not reason.strip():
         raise typer.BadParameter("a failover can lose records, so --reason must not be empty")
     flags = PromotionFlags(
-        PromotionMode.FAILOVER, (reason or "").strip(), False, dry_run, timeout, context, open_now=open_now
+        mode=PromotionMode.FAILOVER,
+        reason=(reason or "").strip(),
+        clients_stopped=False,
+        dry_run=dry_run,
+        seconds=timeout,
+        context=context,
+        open_now=open_now,
     )
     raise typer.Exit(run_promotion(cluster, flags, namespace, context))
 

@@ -41,7 +41,7 @@ the workers have copied the last records.
 """
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PromotionFlags:
     """The command and its flags."""
 

@@ -236,4 +236,4 @@ def _describe_timeline(archive: Archive, timeline: NewTimeline, previous: str | 
             f" archive generation {timeline.number}"
         )
     detail = {"message": message, "archiveId": archive.status.archive_id, "timeline": timeline.number}
-    return AuditEntry(fact, detail, f"{archive.status.archive_id}/{timeline.number}")
+    return AuditEntry(fact=fact, detail=detail, distinct=f"{archive.status.archive_id}/{timeline.number}")

@@ -115,7 +115,11 @@ async def _audit_shorter_keep(
     message = f"the archive keeps records for {keep} instead of {previous_keep}, as spec.allowShorterKeep allows"
     if longer_locks:
         message += f", but {describe_longer_locks(longer_locks)}"
-    await scan.try_audit(AuditEntry(AuditFact.RETENTION_SHORTENED, {"message": message}, str(scan.archive.generation)))
+    await scan.try_audit(
+        AuditEntry(
+            fact=AuditFact.RETENTION_SHORTENED, detail={"message": message}, distinct=str(scan.archive.generation)
+        )
+    )
 
 
 def _postpone_expiry(scan: ArchiveScan, state: ArchiveRetention, now: datetime) -> ArchiveRetention:

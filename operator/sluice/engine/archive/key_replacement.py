@@ -368,7 +368,9 @@ async def _advance_replacement(scan: ArchiveScan, state: KeyReplacement) -> KeyR
 
 async def _complete_replacement(scan: ArchiveScan, state: KeyReplacement, message: str) -> KeyReplacement:
     detail = {"message": message, "archiveId": scan.archive.status.archive_id, "request": state.request, "by": state.by}
-    await scan.try_audit(AuditEntry(AuditFact.ARCHIVE_KEYS_REPLACED, detail, f"{state.request}/{state.after}"))
+    await scan.try_audit(
+        AuditEntry(fact=AuditFact.ARCHIVE_KEYS_REPLACED, detail=detail, distinct=f"{state.request}/{state.after}")
+    )
     return state.model_copy(update={"completion_time": scan.context.clock().replace(microsecond=0), "message": message})
 
 

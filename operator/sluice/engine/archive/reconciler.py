@@ -178,7 +178,7 @@ class ArchiveReconciler:
             await write_paused(self._context, archive)
         for archive in due.live:
             try:
-                result = await self._run_steps(ArchiveScan(self._context, [archive]))
+                result = await self._run_steps(ArchiveScan(context=self._context, resources=[archive]))
             except (KubeError, TimeoutError) as error:
                 result = error
             results[archive.key] = _retry_soon_for_standby(archive, result)

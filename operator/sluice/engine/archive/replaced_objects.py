@@ -23,7 +23,7 @@ _PIECES: Final = 60
 """Most pieces of work in one pass. Each is a few requests side by side, or a batch of deletions."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _Cleanup:
     """A cleanup first shortens the amendments, and deletes from ``due`` on. ``after`` is what it began with."""
 
@@ -57,7 +57,7 @@ class ReplacedObjectsStep(ReportingStep[Archive, ArchiveScan]):
         archive = scan.archive
         known = self._known.get(archive.key)
         if known is None or known.uid != archive.uid:
-            known = self._known[archive.key] = _Cleanup(archive.uid)
+            known = self._known[archive.key] = _Cleanup(uid=archive.uid)
         try:
             await _advance(scan, known)
         except BucketRefusedError as error:

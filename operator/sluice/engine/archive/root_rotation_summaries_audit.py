@@ -43,7 +43,9 @@ async def rotate_root_key(scan: ArchiveScan) -> None:
             f"all keyrings are now encrypted with the root key {wanted_root}. {await _delete_previous_keyrings(scan)}"
         )
         detail = {"message": message, "archiveId": archive.status.archive_id}
-        await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, detail, f"{archive.generation}/{request}"))
+        await scan.try_audit(
+            AuditEntry(fact=AuditFact.ROOT_KEY_ROTATED, detail=detail, distinct=f"{archive.generation}/{request}")
+        )
         scan.context.events.publish(archive, "Normal", AuditFact.ROOT_KEY_ROTATED.value, message, action="Archive")
     await scan.context.events.flush()  # once the status is stored, no later operator repeats the Event
     await scan.store({"rootKey": wanted_root, "rotated": request or archive.status.rotated})
@@ -72,6 +74,6 @@ async def audit_last_commit(scan: ArchiveScan) -> None:
     if head is not None:
         message = f"archive {archive_id} has commit {head.number} with the hash {head.digest}"
         detail = {"message": message, "archiveId": archive_id, "commit": head.number, "hash": head.digest}
-        entry = AuditEntry(AuditFact.COMMIT_SEEN, detail, f"{scan.context.clock():%Y-%m-%d}")
+        entry = AuditEntry(fact=AuditFact.COMMIT_SEEN, detail=detail, distinct=f"{scan.context.clock():%Y-%m-%d}")
         if scan.context.audit.is_unwritten(scan.archive, entry):
             await scan.try_audit(entry)

@@ -21,7 +21,7 @@ from sluice.plan.archive.topic_selection import ArchiveSelection
 from sluice.plan.standby.handover import Handover
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ArchiveScan(ClusterScan[Archive]):
     """One reconciliation of one Archive.
 

@@ -143,7 +143,11 @@ async def _notice_restored_vault(scan: ArchiveScan, in_use: int, newest: int) ->
             " number, or no key"
         )
         facts = {"message": message, "archiveId": archive_id, "version": announced.version}
-        await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, facts, f"{archive_id}/{announced.version}/{added}"))
+        await scan.try_audit(
+            AuditEntry(
+                fact=AuditFact.ROOT_KEY_ROTATED, detail=facts, distinct=f"{archive_id}/{announced.version}/{added}"
+            )
+        )
         await scan.store({"transitKey": None})
 
 
@@ -177,6 +181,6 @@ async def _report(
 ) -> None:
     archive_id = scan.repository.identity.archive_id
     facts = {"message": message, "archiveId": archive_id, "version": version, **(detail or {})}
-    await scan.try_audit(AuditEntry(fact, facts, f"{archive_id}/{version}"))
+    await scan.try_audit(AuditEntry(fact=fact, detail=facts, distinct=f"{archive_id}/{version}"))
     scan.context.events.publish(scan.archive, "Normal", fact.value, message, action="Archive")
     await scan.context.events.flush()  # once the caller has stored its progress, no later operator repeats the Event

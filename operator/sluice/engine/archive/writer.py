@@ -68,9 +68,9 @@ def describe_writer(archive: Archive, topics: Iterable[str] = ()) -> WorkerSet:
         ("TransactionalId", "*", "Describe"),
         ("Cluster", "kafka-cluster", "Describe"),
     )
-    cluster = WorkerCluster(archive.spec.cluster_ref, names, commits=False, further_acls=acls)
+    cluster = WorkerCluster(cluster=archive.spec.cluster_ref, reads=names, commits=False, further_acls=acls)
     return WorkerSet(
-        ARCHIVE_WORKERS,
+        kind=ARCHIVE_WORKERS,
         owner=archive,
         clusters=(cluster,),
         has_started=archive.status.writer_since is not None,

@@ -75,7 +75,7 @@ async def protect_existing_nodes(context: Context, objects: ClusterObjects) -> N
     if all(body["spec"].get("replicas") == 0 for body in objects.all("StatefulSet")):
         return
     await note_missing_needs(objects)
-    view = add_leftover_nodes(objects, NodesView({}, []), now)
+    view = add_leftover_nodes(objects, NodesView(bodies={}, members=[]), now)
     await tighten_disruption_budget(objects, view.nodes)
     state = None
     try:

@@ -39,7 +39,7 @@ _PATIENT_LOOKS: Final = 4
 """Looks after which a broker that ignores a default is no longer taken to be just late."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ConfigResult:
     """The result of applying dynamic broker config.
 
@@ -86,7 +86,12 @@ async def apply_dynamic_config(
     rates = {key: settings.defaults[key].value or "" for key in throttles.RATES if key in settings.defaults}
     warnings = [*warn_of_own_settings(settings), *warn_of_own_thread_counts(settings)]
     return ConfigResult(
-        rates, problems, settings.unverified, warnings, read_cordons(settings.brokers), changed | thread_changes
+        rates=rates,
+        problems=problems,
+        unverified=settings.unverified,
+        warnings=warnings,
+        cordons=read_cordons(settings.brokers),
+        changed=changed | thread_changes,
     )
 
 
@@ -205,7 +210,9 @@ def _describe_refusal(error: KafkaRefusedError) -> Problem:
 async def _audit_shortening(context: Context, cluster: Cluster, admin: KafkaAdmin, verdict: DefaultsVerdict) -> None:
     confirmations = requesters.own_confirmations(context.index.get(cluster.key))
     detail = requesters.shortening_detail("the cluster's default retention", verdict.cuts, confirmations)
-    entry = AuditEntry(AuditFact.RETENTION_SHORTENED, detail, f"{cluster.generation} {verdict.cuts}")
+    entry = AuditEntry(
+        fact=AuditFact.RETENTION_SHORTENED, detail=detail, distinct=f"{cluster.generation} {verdict.cuts}"
+    )
     await context.audit.try_write([(cluster, entry)], cluster, admin)
 
 

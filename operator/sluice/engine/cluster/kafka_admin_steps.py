@@ -67,7 +67,7 @@ class RunningKafka:
         A refusal inside ``objects.attempt()`` ends only that step, and is recorded in ``objects``.
         """
         self._note_starting_brokers(objects, observed)
-        view = KafkaView(observed.identity, observed.away, notes=self._orphans.recall_notes(cluster))
+        view = KafkaView(identity=observed.identity, away=observed.away, notes=self._orphans.recall_notes(cluster))
         view = replace(view, open_listeners=self._open_listeners.report_unchecked(cluster))
         if not any(node.broker and node.health is NodeHealth.READY for node in observed.view.nodes):
             self.disks.clear_metrics(cluster.key)

@@ -266,7 +266,7 @@ async def _write_audit(
         detail: dict[str, object] = {"node": request.node, "message": request.message}
         if request.by:
             detail["by"] = request.by
-        entries.append(AuditEntry(AuditFact(request.fact), detail, distinct=request.key, at=request.at))
+        entries.append(AuditEntry(fact=AuditFact(request.fact), detail=detail, distinct=request.key, at=request.at))
     try:
         async with asyncio.timeout(_AUDIT_SECONDS):
             await context.audit.write(cluster, cluster, kafka.snapshot.admin, entries)

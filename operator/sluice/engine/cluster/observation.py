@@ -117,7 +117,7 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
     leaving_brokers = desired.leaving & desired.broker_ids
     drains = read_drain_requests(cluster.annotations, cluster.status.nodes, desired.staying, leaving_brokers)
     view = _observe_nodes(context, objects, cluster_identity, desired, target, keys)
-    recorded_keys = KeysView(cluster.status.keys, first_expiry=cluster.status.first_expiry)
+    recorded_keys = KeysView(status=cluster.status.keys, first_expiry=cluster.status.first_expiry)
     return ObservedCluster(
         identity=cluster_identity,
         version=version,

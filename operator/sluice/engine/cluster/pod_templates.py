@@ -69,7 +69,7 @@ async def run_template_trials(kube: Kube, trials: Iterable[TemplateTrial]) -> li
 def _stateful_set(namespace: str, pool: NodePool, template: PodTemplate) -> MutableBody:
     """The StatefulSet of a node, with a name that none has."""
     stateful_set = node_stateful_set(
-        Node("trial", namespace, pool, 0),
+        Node(cluster="trial", namespace=namespace, pool=pool, id=0),
         image="kafka",
         files=NodeFileSources("config", "tls", "identity"),
         template=template,

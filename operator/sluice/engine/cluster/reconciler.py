@@ -285,11 +285,11 @@ class ClusterReconciler:
         cluster = requests.store_in(cluster)
         cluster = await add_broker_volumes(context.kube, cluster, objects.all("PersistentVolumeClaim"))
         report = ClusterReport(
-            observed,
-            kafka,
-            decided,
-            replicas,
-            lost,
+            observed=observed,
+            kafka=kafka,
+            decided=decided,
+            replicas=replicas,
+            lost=lost,
             guarded=not read_budget(objects).is_open,
             leaders_misplaced=misplaced,
             notes=[*self._list_notes(objects, observed, kafka), *requests.notes, *strays.notes],
@@ -386,7 +386,7 @@ class ClusterReconciler:
         kafka: KafkaView,
         decided: NodeDecision,
     ) -> ReplicaProgress:
-        unchanged = ReplicaProgress(observed.transfers, drains=observed.drains.statuses)
+        unchanged = ReplicaProgress(transfers=observed.transfers, drains=observed.drains.statuses)
         step = self._reassignments.advance(cluster, objects, observed, kafka, decided)
         return await objects.attempt_step(step, unchanged)
 

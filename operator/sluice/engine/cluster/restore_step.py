@@ -218,7 +218,14 @@ class ClusterRestores:
         cluster = replace(cluster, status=observed.model_copy(update={"restore": previous}))
         try:
             admin = await self._context.clusters.admin_of(cluster.key)
-            current = RestorePass(self._context, cluster, admin, kafka_id, readiness, was_open)
+            current = RestorePass(
+                context=self._context,
+                cluster=cluster,
+                admin=admin,
+                kafka_id=kafka_id,
+                readiness=readiness,
+                was_open=was_open,
+            )
             restore, stalled = await self._actions.advance(current, state)
         except ChangedError:
             raise

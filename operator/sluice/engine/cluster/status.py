@@ -82,7 +82,7 @@ _LOGINS_STAY: Final = (
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClusterReport:
     """The results of all steps of a cluster's reconciliation, from which its status is built.
 
@@ -125,10 +125,10 @@ class ClusterReport:
     def before_kafka(cls, observed: ObservedCluster) -> ClusterReport:
         """Report on nodes alone: Kafka wasn't asked yet, and nothing decided."""
         return cls(
-            observed,
-            KafkaView(observed.identity, observed.away),
-            NodeDecision(NodesUpToDate(), observed.view),
-            ReplicaProgress(observed.transfers, drains=observed.drains.statuses),
+            observed=observed,
+            kafka=KafkaView(identity=observed.identity, away=observed.away),
+            decided=NodeDecision(step=NodesUpToDate(), view=observed.view),
+            replicas=ReplicaProgress(transfers=observed.transfers, drains=observed.drains.statuses),
         )
 
     @cached_property

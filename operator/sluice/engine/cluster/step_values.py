@@ -39,7 +39,7 @@ _SECRETS_AGAIN: Final = 3.0
 """Seconds until the next reconciliation while Users' Secrets or brokers are yet to get a CA."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class DesiredNodes:
     """Nodes as the spec asks for them.
 
@@ -98,7 +98,7 @@ class DesiredNodes:
         return {broker: name for broker, name in sorted(names.items()) if broker in self.leaving}
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class NodesView:
     """Observed nodes, and the StatefulSet that each must have now, which the latest upgrade decides.
 
@@ -169,7 +169,7 @@ class NodesView:
         return used if waits and not acted else token
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class KeysView:
     """The state of a cluster's certificates and CAs after a reconciliation.
 
@@ -221,7 +221,7 @@ class KeysView:
         ] + list(self.awaited)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ObservedCluster:
     """A cluster as Kubernetes shows it, after everything that nodes need around them was brought up to date.
 
@@ -308,7 +308,7 @@ class VoterState:
     waits: str = ""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class KafkaView:
     """Kafka's state as read in one reconciliation. If Kafka stops answering, later fields keep their defaults.
 
@@ -385,7 +385,7 @@ class KafkaView:
         return frozenset(self.away) if self.answers else frozenset()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class NodeDecision:
     """The decision on a cluster's nodes: restart, upgrade, wait, or nothing to do.
 
@@ -477,7 +477,7 @@ class StrayFoldersView:
     may_have_strays: frozenset[int] = frozenset()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ReplicaProgress:
     """The progress of a cluster's partition reassignments, for its status.
 

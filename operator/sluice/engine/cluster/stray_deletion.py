@@ -135,7 +135,7 @@ def _build_entry(record: StrayDeletion, broker: int, folders: Sequence[StrayFold
     }
     if record.by:
         detail["by"] = record.by
-    return AuditEntry(AuditFact.STRAY_DELETION_REQUESTED, detail, distinct=hash_request(record.request))
+    return AuditEntry(fact=AuditFact.STRAY_DELETION_REQUESTED, detail=detail, distinct=hash_request(record.request))
 
 
 async def _store(context: Context, cluster: Cluster, record: StrayDeletion | None) -> Cluster:

@@ -53,7 +53,7 @@ class _Start(NamedTuple):
     is_serving: bool
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _Check:
     """The last check of a broker.
 
@@ -108,7 +108,7 @@ class _BrokerChecks:
         return check is None or check.clearing
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _Disk:
     """A broker's stray folders during one check.
 
@@ -286,7 +286,7 @@ class StrayFolderCleaner:
             message = describe_deletion(disk.broker, disk.deleted)
             self._context.events.publish(cluster, "Normal", Reason.STRAY_FOLDERS, message)
         if not disk.folders:
-            return _Check(start, again=now + _AGAIN_AT_MOST, entry=None, size=0)
+            return _Check(start=start, again=now + _AGAIN_AT_MOST, entry=None, size=0)
 
         entry = report_stray_folders(disk.broker, disk.folders, disk.failure)
         size = sum(folder.size_bytes for folder in disk.folders)
@@ -297,7 +297,7 @@ class StrayFolderCleaner:
         # One check compares only so many folders, and one request to the supervisor deletes only so many.
         has_more = StrayVerdict.COMPARING in verdicts or (disk.deleted and StrayVerdict.DELETE in verdicts)
         if has_more and not disk.failure:
-            return _Check(start, again=now, entry=entry, size=size, clearing=True, not_continued=not_continued)
+            return _Check(start=start, again=now, entry=entry, size=size, clearing=True, not_continued=not_continued)
 
         # The status may list fewer folders than this entry does.
         if before is None or entry.message != before.message:
@@ -310,7 +310,11 @@ def _list_disks(
 ) -> list[_Disk]:
     nodes: list[Node | LeftoverNode] = [*observed.desired.nodes, *observed.desired.leftover]
     return [
-        _Disk(node.id, names.node_host(cluster.name, cluster.namespace, node.name), brokers.find_current(node.id))
+        _Disk(
+            broker=node.id,
+            host=names.node_host(cluster.name, cluster.namespace, node.name),
+            last=brokers.find_current(node.id),
+        )
         for node in nodes
         if node.id in due
     ]
@@ -343,7 +347,13 @@ def _plan_next_check(disk: _Disk, start: _Start, entry: BrokerStrayFolders, now:
         waits = not disk.lasting and now - failing_since < _PATIENCE
     interval = _AGAIN if waits else _choose_interval(disk.last, entry)
     return _Check(
-        start, now + interval, entry, size=None, clearing=waits, failing_since=failing_since, interval=interval
+        start=start,
+        again=now + interval,
+        entry=entry,
+        size=None,
+        clearing=waits,
+        failing_since=failing_since,
+        interval=interval,
     )
 
 

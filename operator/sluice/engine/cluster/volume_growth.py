@@ -60,8 +60,8 @@ async def grow_volumes(
         if claim is None or "deletionTimestamp" in claim["metadata"]:
             continue
         volume = GrowingVolume(
-            claim,
-            limit,
+            claim=claim,
+            grow_to=limit,
             pod=objects.get("Pod", node.pod),
             samples=samples.get(node.id, ()) if node.is_broker else None,
             short=short.get(node.id, 0),

@@ -104,7 +104,7 @@ class SpreadMonitor:
         if len(zones) < len(brokers):
             self.reset(cluster.key)
             return _report(type_, zone_spread.warn_of_unknown_zones(brokers, machines))
-        placement = PlacementBrokers(frozenset(zones), frozenset(), zones, kafka.gone)
+        placement = PlacementBrokers(staying=frozenset(zones), serving=frozenset(), racks=zones, gone=kafka.gone)
         try:
             counts = await self._count(cluster.key, kafka.snapshot, placement, is_transferring=is_transferring)
         except KafkaError as error:

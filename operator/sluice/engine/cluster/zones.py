@@ -154,7 +154,7 @@ async def _list_refusals(kube: Kube, namespace: str, cluster: str, pools: list[N
         claim_labels = [claim["metadata"]["labels"] for claim in claims]
         existing_ids = sorted(int(each[labels.NODE_ID]) for each in claim_labels if each.get(labels.POOL) == pool.name)
         staying_ids = [id_ for id_ in existing_ids if id_ in pool.node_ids(first_id_of(id_))]
-        nodes = [Node(cluster, namespace, pool, id_) for id_ in staying_ids]
+        nodes = [Node(cluster=cluster, namespace=namespace, pool=pool, id=id_) for id_ in staying_ids]
         locations = await asyncio.gather(*(_locate(kube, machines, get, node, now) for node in nodes))
         refusals += zones.list_zone_refusals(pool, zip(nodes, locations, strict=True))
     return refusals

@@ -445,7 +445,10 @@ class ErasureArchives:
         extents = await repository.catalog.extents(topic_id)
         for partition, extent in extents.items():
             span = ReplicaSpan(partition)
-            searches.setdefault(span, KeySearch(span, extent.start, extent.end, self.context.clock(), any_id=any_id))
+            searches.setdefault(
+                span,
+                KeySearch(span=span, position=extent.start, end=extent.end, at=self.context.clock(), any_id=any_id),
+            )
 
         ranges = {
             PartitionId(topic_id, span.partition): (search.position, search.end)

@@ -34,7 +34,9 @@ async def audit_erasure_start(
     by = erasure.annotations.get(REQUESTED_BY) or NOT_RECORDED
     message = f"{by} is erasing a key from topic {erasure.spec.topic}: {describe_found_records(plan)}"
     facts.append((AuditFact.ERASURE_STARTED, {**_common_detail(erasure), "message": message}, ""))
-    entries = [AuditEntry(fact, detail, distinct, plan_hash=plan.hash) for fact, detail, distinct in facts]
+    entries = [
+        AuditEntry(fact=fact, detail=detail, distinct=distinct, plan_hash=plan.hash) for fact, detail, distinct in facts
+    ]
     await context.audit.write(erasure, cluster, admin, entries, "the erasure waits until its start is recorded")
 
 
@@ -61,7 +63,9 @@ async def audit_erasure_result(
         version += [format_time(result.at), result.message, *(copy.where for copy in status.copies)]
     version += map(describe_archive, hidden)
     plan_hash = status.plan.hash if status.plan else ""
-    entry = AuditEntry(AuditFact.ERASURE_CERTIFICATE, detail, " ".join(version), plan_hash=plan_hash)
+    entry = AuditEntry(
+        fact=AuditFact.ERASURE_CERTIFICATE, detail=detail, distinct=" ".join(version), plan_hash=plan_hash
+    )
     await context.audit.write(
         erasure, cluster, admin, [entry], "the erasure's result isn't reported until its certificate is recorded"
     )

@@ -157,7 +157,15 @@ def _parse_replay(body: Mapping[str, Any], names: Mapping[str, str]) -> Iterator
     begun = "startTime" in status and not spec.get("dryRun")
     copying = begun or not (spec.get("dryRun") or "completionTime" in status)
     if clusters:
-        yield CopyingReplay(_name(key_of(body)), clusters[0], clusters[-1], spec, begun, copying, exists=True)
+        yield CopyingReplay(
+            job=_name(key_of(body)),
+            source=clusters[0],
+            target=clusters[-1],
+            spec=spec,
+            begun=begun,
+            copying=copying,
+            exists=True,
+        )
 
 
 async def _read_recorded(
@@ -180,7 +188,11 @@ async def _read_recorded(
             source = fact.get("sourceCluster", here)
             source_name = declared.names.get(source, source)
             has_started = fact["run"] in started_runs
-            replays.append(CopyingReplay(fact["job"], source_name, here, fact, begun=has_started, copying=has_started))
+            replays.append(
+                CopyingReplay(
+                    job=fact["job"], source=source_name, target=here, spec=fact, begun=has_started, copying=has_started
+                )
+            )
 
     unaudited = await _find_unaudited(context, admin, topic_id, {replay.job for replay in replays})
     if not unaudited:
@@ -190,7 +202,7 @@ async def _read_recorded(
     for job, target_id in sorted(unaudited):
         if target_id in names_by_id:
             detail = {"source": {"topic": start.topic}, "target": {"topic": names_by_id[target_id]}}
-            replays.append(CopyingReplay(job, start.cluster, here, detail))
+            replays.append(CopyingReplay(job=job, source=start.cluster, target=here, spec=detail))
     return replays
 
 

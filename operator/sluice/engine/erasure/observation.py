@@ -46,7 +46,7 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
     config = (await admin.describe_topic_configs({name: _KEYS})).get(name) if topic else None
     if topic is None or config is None:
         return ErasureTarget(
-            cluster,
+            cluster=cluster,
             owner=_owner(context, cluster, name, None),
             kafka=kafka,
             has_archives=bool(ErasureArchives(context, erasure, cluster).list_all()),
@@ -60,9 +60,9 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
     lowered = lowered_topics(context.index.list(erasure.key.kind)).get(topic.id)
     ids = {topic.id, *restored.previous_ids(topic.id)}
     return ErasureTarget(
-        cluster,
-        topic,
-        config,
+        cluster=cluster,
+        topic=topic,
+        config=config,
         previous=lowered.previous if lowered else {},
         owner=_owner(context, cluster, name, ids),
         hold=_find_hold(context, clusters, name, topic.id),

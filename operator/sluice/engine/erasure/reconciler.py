@@ -89,7 +89,11 @@ class ErasureReconciler:
         if erasure is not None and not erasure.deleting:
             try:
                 return await ErasureLifecycle(
-                    self._context, erasure, self._progress, self._certificates, seconds
+                    context=self._context,
+                    erasure=erasure,
+                    progress=self._progress,
+                    certificates=self._certificates,
+                    seconds=seconds,
                 ).advance()
             except ClusterNotFoundError as error:
                 # The message is extended if the Erasure still has to restore topic settings.
@@ -98,7 +102,13 @@ class ErasureReconciler:
                 raise error.with_message(describe_waiting_erasure(erasure)) from error
         self._progress.pop(key, None)
         if erasure is not None and finalizer_of(self.kind) in erasure.finalizers:
-            await ErasureLifecycle(self._context, erasure, self._progress, self._certificates, seconds).finalize()
+            await ErasureLifecycle(
+                context=self._context,
+                erasure=erasure,
+                progress=self._progress,
+                certificates=self._certificates,
+                seconds=seconds,
+            ).finalize()
         return Outcome()
 
     def _on_index_change(self, key: Key, _: IndexChange, before: MutableBody | None, after: MutableBody | None) -> None:
@@ -117,7 +127,7 @@ class ErasureReconciler:
                     self._context.enqueue(key_of(erasure))
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ErasureLifecycle:
     """The steps of one Erasure in one reconciliation, which may read records for ``seconds``.
 
@@ -187,7 +197,9 @@ class ErasureLifecycle:
         if erasure.status.plan is None:  # later, a namespace that is no longer allowed ends the erasure
             await self.context.clusters.connect(erasure.spec.cluster_ref, erasure.namespace)
         cluster, admin = await self._connect()
-        return await ErasureRun(self.context, erasure, cluster, admin, self._reader(admin), key).run()
+        return await ErasureRun(
+            context=self.context, erasure=erasure, cluster=cluster, admin=admin, reader=self._reader(admin), key=key
+        ).run()
 
     async def _load_result(self) -> Outcome | None:
         erasure: Erasure | None = get_readable(self.context, self.erasure.key)

@@ -147,7 +147,7 @@ class ErasureReader:
         searches = {}
         for span in spans:
             end = ends[TopicPartition(topic.name, span.partition)] if span.end is None else span.end
-            searches[span] = KeySearch(span, span.start, end, now, any_id=any_id)
+            searches[span] = KeySearch(span=span, position=span.start, end=end, at=now, any_id=any_id)
         return searches
 
     def find_progress(self, purpose: SearchPurpose) -> dict[ReplicaSpan, KeySearch]:

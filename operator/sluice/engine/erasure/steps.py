@@ -66,7 +66,7 @@ KEEP_READING: Final = Outcome(NEXT_TURN_SECONDS)
 """Outcome of an unfinished search: continue as soon as the topic's other erasures have had their turn."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ErasureRun:
     """One reconciliation of an Erasure that has no result yet.
 

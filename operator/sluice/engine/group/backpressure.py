@@ -253,7 +253,7 @@ async def _find_recompressed(admin: KafkaAdmin, topics: Collection[str]) -> set[
     return {topic for topic in topics if stored.get(topic) not in ("producer", "uncompressed")}
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _GroupPressure:
     """A group with backpressure in one scan; ``users`` are those that it may slow, ``problems`` about the others."""
 
@@ -342,7 +342,9 @@ class BackpressureStep(GroupStep):
                 problems[key] = problem
             elif user is not None:
                 users[user.key] = user
-        return _GroupPressure(observed, wanted, before, situation, users, problems)
+        return _GroupPressure(
+            observed=observed, wanted=wanted, before=before, situation=situation, users=users, problems=problems
+        )
 
     def _find_user(self, key: Key) -> User | None:
         user = get_readable(self._context, key)
@@ -404,7 +406,7 @@ class BackpressureStep(GroupStep):
             )
 
         slowable = [producer(user) for user in pressure.users.values()]
-        return [*slowable, *(ProducingUser(key, problem=problem) for key, problem in pressure.problems.items())]
+        return [*slowable, *(ProducingUser(key=key, problem=problem) for key, problem in pressure.problems.items())]
 
 
 def _is_disk_low(cluster: Cluster, before: BackpressureStatus) -> bool | None:

@@ -74,7 +74,7 @@ _MOST_PASSED: Final = 5000
 UNREADABLE: Final = "(unreadable record)"
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _DeadLetterCache:
     """Observations of one group's dead-letter topic, which save requests."""
 
@@ -250,7 +250,7 @@ class DeadLettersStep(GroupStep):
         memory = self._memories.get(group.key)
         if memory is None or memory.topic_id != topic.id:
             reader = RedriveProgressReader(self._context, RedriveSource(scan.cluster.key, topic.name, topic.id))
-            memory = _DeadLetterCache(topic.id, reader, reasons=before.reasons or [])
+            memory = _DeadLetterCache(topic_id=topic.id, progress=reader, reasons=before.reasons or [])
             self._memories[group.key] = memory
         return memory
 

@@ -140,7 +140,7 @@ def _record_times(batch: RecordBatch, position: int, reader: TimeReader) -> list
     return [(batch.base_offset, batch.next_offset, latest if earliest is None else earliest, latest)]
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, kw_only=True)
 class _Partition:
     """A partition that groups consume.
 
@@ -250,7 +250,7 @@ class LagMeter:
         for place in partitions_of([name], cache.topics):
             partition = self._partitions.get(place)
             if partition is None or partition.topic_id != cache.topics[name].id:
-                partition = self._partitions[place] = _Partition(cache.topics[name].id)
+                partition = self._partitions[place] = _Partition(topic_id=cache.topics[name].id)
             partition.current = False
             partition.positions = set()
             row.append((place, partition))

@@ -52,7 +52,7 @@ _NO_START_YET: Final = (
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class UnstartedGroups:
     """The groups of one cluster that lack a committed offset in a partition, and what a scan knows of them."""
 
@@ -199,7 +199,9 @@ class OffsetProtection:
             name = group_id(group)
             committed = scan.committed[name]
             absent = not committed and scan.known.memberships.get(name) == DEAD
-            result.findings[group.key] = OffsetFinding(len(committed), self._context.clock() if absent else None)
+            result.findings[group.key] = OffsetFinding(
+                positions=len(committed), absent_at=self._context.clock() if absent else None
+            )
             snapshot = newest.get(group.key)
             if snapshot is not None:
                 losses[group.key] = loss_since(snapshot, group.spec.topics, committed, scan.known.topics)

@@ -47,7 +47,7 @@ class _NextRecord(NamedTuple):
     read_at: datetime | None = None
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, kw_only=True)
 class _LastMembersScan:
     """The last scan of a group; ``shown`` is a membership, and the status that was found to show it.
 
@@ -121,7 +121,7 @@ class MembersStep(GroupStep):
             return memory
         condition = find_condition(group, ConditionType.STUCK)
         blocked = condition is not None and condition.reason == Reason.OPEN_TRANSACTION
-        memory = _LastMembersScan(group.uid, scan.now, read_stalls(group.status.stuck, blocked=blocked))
+        memory = _LastMembersScan(uid=group.uid, at=scan.now, waits=read_stalls(group.status.stuck, blocked=blocked))
         memory.next_records = {_locate(stuck): _NextRecord(stuck.next_record) for stuck in group.status.stuck}
         self._memories[group.key] = memory
         return memory

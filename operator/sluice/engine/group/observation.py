@@ -50,7 +50,7 @@ class _LastScan(NamedTuple):
     repartitions: tuple[str, ...]
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _ClusterScanState:
     """Knowledge of one Kafka that lasts from scan to scan."""
 
@@ -64,7 +64,7 @@ class _ClusterScanState:
     last_scans: dict[Key, _LastScan] = field(default_factory=dict)
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _GroupPass:
     """One scan of a cluster's groups. ``committed`` are their offsets, as they were read at ``now``."""
 
@@ -134,7 +134,14 @@ class GroupScanner:
         now = self._context.clock()
         committed = await memory.offsets.read(scan.admin, groups)
         regular = await _read_surroundings(scan.admin, memory, groups, committed.found, now.timestamp())
-        current = _GroupPass(scan, memory, groups, now, committed, _find_errors(groups, known, committed))
+        current = _GroupPass(
+            scan=scan,
+            memory=memory,
+            groups=groups,
+            now=now,
+            committed=committed,
+            errors=_find_errors(groups, known, committed),
+        )
         # Saved offsets take precedence over start positions: first those of deletion windows, then snapshots.
         current.errors |= await self._window_offsets.restore(
             scan.cluster, scan.admin, current.list_readable(), known, committed.found
@@ -168,7 +175,9 @@ class GroupScanner:
     def _recall_state(self, cluster: Key, cluster_id: str) -> _ClusterScanState:
         memory = self._memories.get(cluster)
         if memory is None or memory.cluster_id != cluster_id:
-            memory = _ClusterScanState(cluster_id, LagMeter(self._context), self._context.clock().timestamp())
+            memory = _ClusterScanState(
+                cluster_id=cluster_id, meter=LagMeter(self._context), since=self._context.clock().timestamp()
+            )
             self._memories[cluster] = memory
         return memory
 
@@ -189,7 +198,16 @@ class GroupScanner:
             offsets = committed[group_id(group)]
             history[group.key] = add_restored_topics(history[group.key], group, known.topics, offsets, scan.restored)
         read_only = is_read_only(scan.cluster)
-        return UnstartedGroups(scan.admin, scan.cluster, cluster_id, read_only, known, groups, committed, history)
+        return UnstartedGroups(
+            admin=scan.admin,
+            cluster=scan.cluster,
+            cluster_id=cluster_id,
+            read_only=read_only,
+            known=known,
+            groups=groups,
+            committed=committed,
+            history=history,
+        )
 
     async def _commit_starts(
         self, current: _GroupPass, starts: GroupStarts, unstarted: UnstartedGroups, protected: ProtectionResult
@@ -376,13 +394,13 @@ def _describe_group(
     verdict = assess_group_lag(group, {**lags, **repartition_lags}, memory.surroundings.topics, current.watched_seconds)
     membership = memory.surroundings.memberships.get(group_id(group))
     return ObservedGroup(
-        group,
-        group_id(group),
-        positions,
-        lags,
-        verdict,
-        membership,
-        finding,
+        group=group,
+        id=group_id(group),
+        committed=positions,
+        lags=lags,
+        verdict=verdict,
+        membership=membership,
+        finding=finding,
         absent=was_dead or membership is DEAD,
         repartition_lags=repartition_lags,
         metadata=memory.offsets.get_metadata(group, positions),

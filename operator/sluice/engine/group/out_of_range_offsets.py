@@ -83,7 +83,7 @@ async def _check(context: Context, scan: GroupScan, observed: ObservedGroup, wat
     # The notice may also have been published with the start position, after the status was read.
     is_missing_in_status = all(notice.message != recreated_message for notice in group.status.notices)
     if (is_notified_now or is_missing_in_status) and recreated_message and group.spec.snapshots is not None:
-        finding = finding or OffsetFinding(len(observed.committed))
+        finding = finding or OffsetFinding(positions=len(observed.committed))
         observed = replace(observed, finding=replace(finding, message=finding.message or recreated_message))
 
     has_members = observed.membership is not None and not observed.membership.empty

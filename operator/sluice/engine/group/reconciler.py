@@ -99,7 +99,9 @@ class ConsumerGroupReconciler:
         for key in departures:
             self._claims.release(key)
         departures |= {group.key: DepartureReason.PAUSED for group in due.paused}
-        scan = GroupScan(self._context, [self._status.with_waiting_status(group) for group in due.live])
+        scan = GroupScan(
+            context=self._context, resources=[self._status.with_waiting_status(group) for group in due.live]
+        )
         refused = await run_steps(
             [resolve_cluster, _check_tenant, _check_owner, postpone_successors, connect_to_cluster], scan
         )

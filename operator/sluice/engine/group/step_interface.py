@@ -23,7 +23,7 @@ from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.restored_topics import NOT_RESTORED, RestoredTopics
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ObservedGroup:
     """A consumer group's offsets, lag and members, as one reconciliation has read them.
 
@@ -62,7 +62,7 @@ class ObservedGroup:
         return self.group.key
 
 
-@dataclass
+@dataclass(kw_only=True)
 class GroupScan(ClusterScan[ConsumerGroup]):
     """The due groups of one cluster: all of them every 15 seconds, and in between those whose objects have changed.
 

@@ -51,4 +51,4 @@ def _audit_entry(hold: RetentionHold, fact: AuditFact, by: str | None, message: 
     if by:
         detail["by"] = by
     detail["message"] = message
-    return AuditEntry(fact, detail)
+    return AuditEntry(fact=fact, detail=detail)

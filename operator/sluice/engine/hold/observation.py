@@ -71,7 +71,9 @@ async def observe_held_topics(
     # Brokers learn of a change with a delay, so they may disagree about the cleanup policies for a moment.
     agreed = all(_list_policies(answer.found) == _list_policies(configs.found) for answer in answers[1:])
     topics = {name: topic for name, topic in described.found.items() if name in configs.found}
-    observed = HoldObservation(HoldFacts(topics, configs.found), {**described.errors, **configs.errors}, agreed=agreed)
+    observed = HoldObservation(
+        HoldFacts(topics=topics, config=configs.found), {**described.errors, **configs.errors}, agreed=agreed
+    )
 
     try:
         # ``denied`` are the ACLs that all brokers have, and ``known`` are those that at least one broker has.

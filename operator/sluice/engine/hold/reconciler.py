@@ -146,12 +146,19 @@ class RetentionHoldReconciler:
         if is_read_only(cluster):
             changes = ["apply, monitor and end the RetentionHolds of this cluster"]
             raise WaitingError(Reason.READ_ONLY, describe_pending_changes(changes), retry_after=_RETRY_SECONDS)
-        sync = HoldSync(self._context, cluster, admin, self._policy_guard, self._resets, self._why_no_acls)
+        sync = HoldSync(
+            context=self._context,
+            cluster=cluster,
+            admin=admin,
+            policy_guard=self._policy_guard,
+            resets=self._resets,
+            why_no_acls=self._why_no_acls,
+        )
         await sync.run()
         return sync
 
 
-@dataclass
+@dataclass(kw_only=True)
 class HoldSync:
     """Changes one Kafka's ACLs and cleanup policies, in rounds, until they match all its RetentionHolds.
 

@@ -52,7 +52,7 @@ REMEMBERED: Final = 3000
 """Latest operations of each broker that are remembered: more than an hour at the usual interval."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _Probe:
     """One cluster that is probed."""
 
@@ -143,7 +143,9 @@ class Prober:
         self.memory.keep_brokers(cluster, wanted)
         if probe is None:
             client = ProbeClient(settings, fence=self._fence, on_request=self._on_request)
-            self._probes[cluster] = probe = _Probe(cluster, settings, interval, wanted, client, racks)
+            self._probes[cluster] = probe = _Probe(
+                key=cluster, settings=settings, interval=interval, brokers=wanted, client=client, racks=racks
+            )
             if self._running:
                 self._start(probe)
             return

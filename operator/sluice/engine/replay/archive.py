@@ -129,7 +129,10 @@ def _list_requested_partitions(job: ReplayJob, live: TopicDescription | None) ->
 
 
 def _describe_deleted_topic(name: str, topic_id: str, partition_count: int) -> TopicDescription:
-    partitions = tuple(PartitionDescription(number, None, -1, (), ()) for number in range(partition_count))
+    partitions = tuple(
+        PartitionDescription(id=number, leader=None, leader_epoch=-1, replicas=(), isr=())
+        for number in range(partition_count)
+    )
     return TopicDescription(name, topic_id, partitions)
 
 

@@ -108,12 +108,12 @@ def _build_topics(
     positions = position_topics(job.spec).values()
     return tuple(
         TopicRoute(
-            topic.source,
-            topic.source_id,
-            topic.target,
-            topic.target_id,
-            committed_as,
-            limits.get(topic.target, 0),
+            source=topic.source,
+            source_id=topic.source_id,
+            target=topic.target,
+            target_id=topic.target_id,
+            positions=committed_as,
+            max_batch_bytes=limits.get(topic.target, 0),
             by_key=topic.target_partitions if plan.topics else None,
             partitioner=(plan.partitioners or {}).get(topic.target),
             schemas=schemas[number] if schemas[number] != schemas[0] else None,
@@ -140,15 +140,15 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
     declared = plan.partitioners or {}
     routes = tuple(
         RedriveRoute(
-            destination.origin,
-            destination.target,
-            destination.target_id,
-            destination.partitions,
-            limits[destination.target],
-            destination.origin_id,
-            declared.get(destination.target),
-            bool(destination.by_key),
-            milliseconds_or_none(destination.restored_at),
+            origin=destination.origin,
+            target=destination.target,
+            target_id=destination.target_id,
+            partitions=destination.partitions,
+            max_batch_bytes=limits[destination.target],
+            origin_id=destination.origin_id,
+            partitioner=declared.get(destination.target),
+            by_key=bool(destination.by_key),
+            restored_ms=milliseconds_or_none(destination.restored_at),
         )
         for destination in plan.destinations or ()
     )
@@ -156,8 +156,10 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
 
 
 def _build_slice(topic: int, p: PartitionRange, shard: int) -> Slice:
-    times = milliseconds_or_none(p.from_time), milliseconds_or_none(p.to_time)
-    return Slice(topic, p.partition, p.start, p.end, shard, *times)
+    from_ms, to_ms = milliseconds_or_none(p.from_time), milliseconds_or_none(p.to_time)
+    return Slice(
+        topic=topic, partition=p.partition, start=p.start, end=p.end, shard=shard, from_ms=from_ms, to_ms=to_ms
+    )
 
 
 def _build_partitioning(job: ReplayJob, plan: ReplayPlan) -> Partitioning | None:

@@ -224,7 +224,7 @@ def _dump_routing(spec: ReplayJobSpec) -> dict[str, Any]:
 
 
 def _entry(job: ReplayJob, fact: AuditFact, plan: str, detail: Mapping[str, Any], distinct: str = "") -> AuditEntry:
-    return AuditEntry(fact, detail, distinct, run_name_of(job), plan)
+    return AuditEntry(fact=fact, detail=detail, distinct=distinct, run=run_name_of(job), plan_hash=plan)
 
 
 def _dump_plan_fields(plan: ReplayPlan) -> dict[str, Any]:

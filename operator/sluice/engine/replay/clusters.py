@@ -33,16 +33,30 @@ def worker_clusters(job: ReplayJob) -> tuple[WorkerCluster, ...]:
     others = extra_read_topics(spec)
     writes = tuple(written_topics(spec))
     if not commits_in_target(spec):
-        return (WorkerCluster(target, (*sources, *others), writes, watched_group(spec)),)
+        return (WorkerCluster(cluster=target, reads=(*sources, *others), writes=writes, watched=watched_group(spec)),)
     # Positions are committed under the targets' names, and Kafka requires permission to read a topic for that.
     reads = tuple(dict.fromkeys((*spec.targets, *others)))
     if not is_cross_cluster(spec):
-        return (WorkerCluster(target, tuple(dict.fromkeys((*sources, *reads))), writes, watched_group(spec)),)
+        return (
+            WorkerCluster(
+                cluster=target,
+                reads=tuple(dict.fromkeys((*sources, *reads))),
+                writes=writes,
+                watched=watched_group(spec),
+            ),
+        )
     target_label = _label("target", target, job)
     source_label = _label("source", spec.cluster_ref, job)
     return (
-        WorkerCluster(target, reads, writes, watched_group(spec), folder=TARGET_FOLDER, label=target_label),
-        WorkerCluster(spec.cluster_ref, sources, commits=False, folder=SOURCE_FOLDER, label=source_label),
+        WorkerCluster(
+            cluster=target,
+            reads=reads,
+            writes=writes,
+            watched=watched_group(spec),
+            folder=TARGET_FOLDER,
+            label=target_label,
+        ),
+        WorkerCluster(cluster=spec.cluster_ref, reads=sources, commits=False, folder=SOURCE_FOLDER, label=source_label),
     )
 
 
@@ -98,9 +112,9 @@ class ReplayClusters:
 def workers_of(job: ReplayJob) -> WorkerSet:
     """Describe the workers of a Copy or a Redrive: their clusters, pod template, retries and quota."""
     return WorkerSet(
-        REPLAY_WORKERS,
-        job,
-        worker_clusters(job),
+        kind=REPLAY_WORKERS,
+        owner=job,
+        clusters=worker_clusters(job),
         has_started=job.status.start_time is not None,
         template=job.spec.template,
         backoff_limit=job.spec.backoff_limit,

@@ -53,10 +53,20 @@ async def read_entry(
     key = ledger_key_of(job)
     entry = await ledger.read(key)
     if entry is not None and (entry.state is not LedgerState.PLANNED or entry.uid == job.uid):
-        return ReplayState(entry.state), ReplayPass(context, kafkas, ledger, entry)
+        return ReplayState(entry.state), ReplayPass(context=context, kafkas=kafkas, ledger=ledger, entry=entry)
     now = context.clock()
-    empty = LedgerEntry(key, LedgerState.PLANNED, job.uid, empty_plan(now), 0, format_time(now), from_waiting=True)
-    return ReplayState.NEW, ReplayPass(context, kafkas, ledger, empty, never_began=entry is not None)
+    empty = LedgerEntry(
+        key=key,
+        state=LedgerState.PLANNED,
+        uid=job.uid,
+        plan=empty_plan(now),
+        max_batch_bytes=0,
+        at=format_time(now),
+        from_waiting=True,
+    )
+    return ReplayState.NEW, ReplayPass(
+        context=context, kafkas=kafkas, ledger=ledger, entry=empty, never_began=entry is not None
+    )
 
 
 async def plan(job: ReplayJob, current: ReplayPass) -> ReplayReport:

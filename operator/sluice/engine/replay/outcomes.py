@@ -80,7 +80,7 @@ async def complete_by_earlier_specs(job: ReplayJob, current: ReplayPass, done: A
     if not job.spec.dry_run:
         await read_fresh(current.context, job)
         # Without a UID, since no object has run it.
-        await current.ledger.write(replace(current.entry, uid="", counts=Counts(done.records), refusal=refusal))
+        await current.ledger.write(replace(current.entry, uid="", counts=Counts(records=done.records), refusal=refusal))
     if refusal is not None:
         return status_messages.report_refused(refusal)
     return status_messages.report_end(ReplayPhase.ALREADY_COMPLETED, Reason.ALREADY_COMPLETED, done.refusal or "")
@@ -173,7 +173,7 @@ async def show_completion(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     """
     entry = current.entry
     if entry.uid == job.uid:
-        whole = {p.place: CommittedPosition(p.end) for p in entry.plan.partitions}
+        whole = {p.place: CommittedPosition(offset=p.end) for p in entry.plan.partitions}
         measured, _ = measure_progress(entry.plan, whole, None, current.context.clock())
         return status_messages.report_completed(job, entry.plan, entry.apply_counts(measured))
     why = await _explain_recreated_topics(current, job, entry) or entry.refusal

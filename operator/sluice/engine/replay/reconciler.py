@@ -187,7 +187,11 @@ class ReplayJobReconciler:
         if running is not None and not (
             running.wish is Wanted.RUN and find_deleted_target(context, job, running.entry.plan)
         ):
-            return await self._run(job, self._watch[running.wish], ReplayPass(context, kafkas, ledger, running.entry))
+            return await self._run(
+                job,
+                self._watch[running.wish],
+                ReplayPass(context=context, kafkas=kafkas, ledger=ledger, entry=running.entry),
+            )
         await ReplayAudit(context).record_requests(job)
         if job.spec.mode is Mode.DISMISS:
             state, current = await dismissal.read_entry(context, job, kafkas, ledger)

@@ -86,7 +86,7 @@ _OUTAGE_AFTER: Final = timedelta(seconds=30)
 """Time for which Kafka must be unreachable from the operator before the outage is reported and shown in the status."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class RunningReplay:
     """The in-memory state of a begun replay, all of which can be restored from Kafka and Kubernetes.
 
@@ -181,7 +181,15 @@ class RunningReplays:
         current.entry = entry
         now = self._context.clock()
         running = RunningReplay(
-            job.uid, Wanted.RUN, job.spec.parallelism, entry, grant.renew_at, now, work, job.spec.pace, routes.accesses
+            uid=job.uid,
+            wish=Wanted.RUN,
+            parallelism=job.spec.parallelism,
+            entry=entry,
+            renew_at=grant.renew_at,
+            recommit_at=now,
+            assignment=work,
+            pace=job.spec.pace,
+            accesses=routes.accesses,
         )
         self._remember(job.key, running)
         return report_started(job, entry.plan, now)
@@ -231,7 +239,14 @@ class RunningReplays:
         now = self._context.clock()
         keep_at = now if job.status.phase is ReplayPhase.SUSPENDED else now + _RECOMMIT
         accesses = await self._jobs.read_accesses(workers_of(job), current.entry.plan.epoch)
-        running = RunningReplay(job.uid, Wanted.SUSPEND, job.spec.parallelism, current.entry, now, keep_at)
+        running = RunningReplay(
+            uid=job.uid,
+            wish=Wanted.SUSPEND,
+            parallelism=job.spec.parallelism,
+            entry=current.entry,
+            renew_at=now,
+            recommit_at=keep_at,
+        )
         self._remember(job.key, replace(running, accesses=accesses))
 
     async def restore_plan(self, job: ReplayJob, current: ReplayPass) -> ReplayReport | None:

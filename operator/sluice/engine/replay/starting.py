@@ -233,8 +233,10 @@ async def read_entry(
     )
     if entry is None or never_began:
         empty = _build_entry(context, job, LedgerState.PLANNED, empty_plan(context.clock()))
-        return ReplayState.NEW, ReplayPass(context, kafkas, ledger, empty, never_began)
-    return ReplayState(entry.state), ReplayPass(context, kafkas, ledger, entry)
+        return ReplayState.NEW, ReplayPass(
+            context=context, kafkas=kafkas, ledger=ledger, entry=empty, never_began=never_began
+        )
+    return ReplayState(entry.state), ReplayPass(context=context, kafkas=kafkas, ledger=ledger, entry=entry)
 
 
 def _build_entry(
@@ -249,12 +251,12 @@ def _build_entry(
     marked_as = name_sources(job.spec, job.namespace) if job.spec.provenance is Provenance.HEADERS else ()
     from_waiting = starts_at_first_waiting(job.spec, plan) if job.spec.mode is Mode.REDRIVE else None
     return LedgerEntry(
-        ledger_key_of(job),
-        state,
-        job.uid,
-        plan,
-        max_batch_bytes,
-        at,
+        key=ledger_key_of(job),
+        state=state,
+        uid=job.uid,
+        plan=plan,
+        max_batch_bytes=max_batch_bytes,
+        at=at,
         likeness=likeness,
         marked_as=marked_as,
         from_waiting=from_waiting,

@@ -15,7 +15,7 @@ type ReplayJobStep[PassT] = Callable[[ReplayJob, PassT], Awaitable[ReplayReport 
 """A step gets the job with all reports that were stored so far. If it returns None, the next step runs."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ReplayPass:
     """The values that the steps of one reconciliation share.
 

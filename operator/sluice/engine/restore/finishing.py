@@ -321,7 +321,7 @@ async def _set_placeholders(admin: KafkaAdmin, logins: Sequence[str]) -> None:
         return
     passwords = await admin.describe_passwords(logins)
     for login in logins:
-        await set_placeholder(admin, login, ObservedUser(frozenset(), passwords.get(login, {}), {}))
+        await set_placeholder(admin, login, ObservedUser(acls=frozenset(), scram=passwords.get(login, {}), quotas={}))
 
 
 async def audit_restore_start(
@@ -338,11 +338,11 @@ async def audit_restore_start(
         "requestedBy": record.requested_by,
         "restore": record.plan.describe(),
     }
-    entries = [AuditEntry(AuditFact.PLANNED, planned, at=start)]
+    entries = [AuditEntry(fact=AuditFact.PLANNED, detail=planned, at=start)]
     if approval is not None:
         entries += _build_approval_entries(approval)
     started = {"requestedBy": record.requested_by, "approval": approval and approval.manifest(), **(further or {})}
-    entries.append(AuditEntry(AuditFact.STARTED, started, at=start))
+    entries.append(AuditEntry(fact=AuditFact.STARTED, detail=started, at=start))
 
     entries = [_name_run(current, record, entry) for entry in entries]
     consequence = "the restore can't start until it is recorded in the audit log"
@@ -351,13 +351,15 @@ async def audit_restore_start(
 
 def _build_approval_entries(approval: ReplayApproval) -> list[AuditEntry]:
     entries = [
-        AuditEntry(AuditFact.APPROVED, {"by": given.user, "approvedAt": given.at}, given.user, at=given.at)
+        AuditEntry(
+            fact=AuditFact.APPROVED, detail={"by": given.user, "approvedAt": given.at}, distinct=given.user, at=given.at
+        )
         for given in approval.approvers
     ]
     glass = approval.broken_glass
     if glass is not None:
         detail = {"by": glass.user, "reason": glass.reason, "brokenAt": glass.at}
-        entries.append(AuditEntry(AuditFact.GLASS_BROKEN, detail, at=glass.at))
+        entries.append(AuditEntry(fact=AuditFact.GLASS_BROKEN, detail=detail, at=glass.at))
     return entries
 
 
@@ -367,7 +369,9 @@ async def audit_restore_end(current: RestorePass, record: RestoreRecord, result:
     cluster = current.cluster
     is_complete = result.phase is RestorePhase.COMPLETED
     end = AuditFact.COMPLETED if is_complete else AuditFact.CANCELLED
-    entry = _name_run(current, record, AuditEntry(end, {"message": result.message, "warnings": result.warnings}))
+    entry = _name_run(
+        current, record, AuditEntry(fact=end, detail={"message": result.message, "warnings": result.warnings})
+    )
     if is_complete:
         await context.audit.write(
             cluster, cluster, current.admin, [entry], "the restore can't finish until it is recorded in the audit log"

@@ -46,7 +46,7 @@ from sluice.plan.text import name_items
 from sluice.plan.times import format_ms, format_time, to_utc
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _RestoreSource:
     """An opened archive, and the restore points that a restore reads from it.
 
@@ -164,8 +164,8 @@ async def _open_source(current: RestorePass, spec: RestoreFrom) -> _RestoreSourc
     if newest.commit != chosen.commit:
         checked.append(await include_intact_tail(repository, spec, newest, JOURNAL))
     return _RestoreSource(
-        archive,
-        repository,
+        archive=archive,
+        repository=repository,
         chosen=checked[0].numbered,
         newest=checked[-1].numbered,
         checked=checked,

@@ -167,7 +167,14 @@ async def _find_inexact_topics(
     repository = await archives.open(archive, missing_records_confirmation.list_allowed_objects(spec))
     inexact = []
     async for topic in iterate_cooperatively(topics, _TOPICS_AT_ONCE):
-        at_point = TopicAtPoint(topic.source_id, topic.name, topic.replicas, topic.config, topic.starts, topic.ends)
+        at_point = TopicAtPoint(
+            topic_id=topic.source_id,
+            name=topic.name,
+            replicas=topic.replicas,
+            config=topic.config,
+            starts=topic.starts,
+            ends=topic.ends,
+        )
         assessment = await assess_topic(repository.catalog, commit, at_point)
         if not assessment.is_exact:
             inexact.append(topic.name)

@@ -114,7 +114,7 @@ async def _end_logins(current: RestorePass, user: str, successor: str) -> None:
     """Revoke a user in a cluster that Sluice runs, as of now, so that no Secret can bring an ended login back."""
     admin = current.admin
     recorded = revocations_in(user, await admin.describe_acls(revocations_principal(user)))
-    observed = ObservedUser(frozenset(), {}, {}, revocations=recorded)
+    observed = ObservedUser(acls=frozenset(), scram={}, quotas={}, revocations=recorded)
     await record_revocation(admin, user, observed, successor, current.context.clock())
     logins = sorted({user, *logins_in(user, await admin.describe_acls(logins_principal(user)))})
     passwords = await admin.describe_passwords(logins)
@@ -131,7 +131,9 @@ async def _end_principals(current: RestorePass, user: str, successor: str) -> No
     if any(is_login_of(user, own) for own in own_names(admin.settings)):
         return
     passwords = await admin.all_passwords()
-    await set_placeholder(admin, successor, ObservedUser(frozenset(), passwords.get(successor, {}), {}))
+    await set_placeholder(
+        admin, successor, ObservedUser(acls=frozenset(), scram=passwords.get(successor, {}), quotas={})
+    )
     for login, scram in sorted(passwords.items()):
         is_ours = has_own_mark(login, scram) and (login != user or _is_managed(current, user))
         if is_ours and login != successor and is_login_of(user, login):
@@ -151,9 +153,9 @@ def _list_statuses(current: RestorePass, user: str) -> list[Mapping[str, Any]]:
 async def _observe_principal(admin: KafkaAdmin, login: str, scram: Mapping[str, int]) -> ObservedUser:
     acls = frozenset(await all_acls(admin, login) or ())
     try:
-        return ObservedUser(acls, scram, (await admin.describe_user_quotas([login])).get(login, {}))
+        return ObservedUser(acls=acls, scram=scram, quotas=(await admin.describe_user_quotas([login])).get(login, {}))
     except KafkaRefusedError as error:
-        return ObservedUser(acls, scram, {}, quotas_unread=error.message)
+        return ObservedUser(acls=acls, scram=scram, quotas={}, quotas_unread=error.message)
 
 
 def _wake_users(current: RestorePass, names: Collection[str]) -> None:
@@ -164,4 +166,4 @@ def _wake_users(current: RestorePass, names: Collection[str]) -> None:
 def _make_entry(current: RestorePass, user: str, successor: str) -> AuditEntry:
     message = f"the logins of {principal(user)} were revoked on this standby, because they were revoked on the primary"
     detail = {"userName": user, "login": successor, ON_STANDBY: current.kafka_id, "message": message}
-    return AuditEntry(AuditFact.REVOCATION_FOLLOWED, detail, distinct=f"{current.kafka_id} {successor}")
+    return AuditEntry(fact=AuditFact.REVOCATION_FOLLOWED, detail=detail, distinct=f"{current.kafka_id} {successor}")

@@ -37,7 +37,7 @@ class RestoreReadiness:
     client_obstacles: Sequence[str] = ()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RestorePass:
     """One reconciliation of a cluster's restore.
 
@@ -76,10 +76,10 @@ class RestorePass:
         """The workers, without a pod template. They commit their positions under the targets' names."""
         names = (*(topic.name for topic in plan.topics), *further_topics)
         before = self.cluster.status.restore
-        cluster = WorkerCluster(ClusterReference(name=self.cluster.name), names, names)
+        cluster = WorkerCluster(cluster=ClusterReference(name=self.cluster.name), reads=names, writes=names)
         has_started = before is not None and before.percent is not None
         return WorkerSet(
-            RESTORE_WORKERS,
+            kind=RESTORE_WORKERS,
             owner=self.cluster,
             clusters=[cluster],
             has_started=has_started,

@@ -59,11 +59,18 @@ def build_assignment(
     numbers = {topic.name: number for number, topic in enumerate(topics)}
     commits = tuple(plan.newest_commit if topic.is_journal else plan.commit for topic in topics)
     routes = [
-        TopicRoute(topic.name, topic.source_id, topic.name, ids[topic.name], topic.name, limits[topic.name])
+        TopicRoute(
+            source=topic.name,
+            source_id=topic.source_id,
+            target=topic.name,
+            target_id=ids[topic.name],
+            positions=topic.name,
+            max_batch_bytes=limits[topic.name],
+        )
         for topic in topics
     ]
     slices = [
-        Slice(numbers[place.topic], place.partition, start, end, shards[place])
+        Slice(topic=numbers[place.topic], partition=place.partition, start=start, end=end, shard=shards[place])
         for place, (start, end) in ranges.items()
     ]
     return Assignment(

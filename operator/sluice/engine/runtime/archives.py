@@ -59,7 +59,7 @@ def explain_archive_error(error: errors.ArchiveError) -> tuple[Reason, str]:
     return next(_REASONS[kind] for kind in type(error).__mro__ if kind in _REASONS), str(error)
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _OpenArchive:
     uid: str
     generation: int
@@ -209,7 +209,16 @@ class OpenArchives:
             access = await self.read_access(archive)
             if known is None or known.access != access:
                 repository = await self._open_again(archive, access, damaged)
-                return _OpenArchive(archive.uid, archive.generation, access, repository, now, now, damaged, now)
+                return _OpenArchive(
+                    uid=archive.uid,
+                    generation=archive.generation,
+                    access=access,
+                    repository=repository,
+                    opened=now,
+                    checked=now,
+                    damaged=damaged,
+                    head_found=now,
+                )
             known.generation = archive.generation
             known.checked = now
         await _update_catalog(known, now, thorough=thorough)
@@ -229,7 +238,14 @@ class OpenArchives:
         token, ca = [
             await self._read_text(archive, r, errors.ArchiveKeyError) for r in (token_ref, vault.ca_secret_ref)
         ]
-        address = VaultAddress(vault.address, vault.key_prefix, vault.mount, vault.namespace, ca, token)
+        address = VaultAddress(
+            url=vault.address,
+            key_prefix=vault.key_prefix,
+            mount=vault.mount,
+            namespace=vault.namespace,
+            ca=ca,
+            token=token,
+        )
         return ArchiveAccess(bucket, lock, vault=address)
 
     async def read_bucket(self, archive: Archive, *, for_pod: bool = False) -> BucketAddress:
@@ -264,7 +280,9 @@ class OpenArchives:
                 " token for the operator's cloud identity. Correct spec.storage.endpoint, or set"
                 " spec.storage.secretName"
             )
-        return BucketAddress(storage.url, storage.endpoint, storage.region, ca=ca, ambient_identity=True)
+        return BucketAddress(
+            url=storage.url, endpoint=storage.endpoint, region=storage.region, ca=ca, ambient_identity=True
+        )
 
     async def open_without_catalog(self, archive: Archive) -> ArchiveRepository:
         """Return the archive in the bucket without reading its commits and amendments, for the standbys' agreements."""

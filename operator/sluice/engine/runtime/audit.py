@@ -130,7 +130,7 @@ class AuditService:
         self._protected.pop(cluster.key, None)  # an administrator may have deleted the ACLs
         try:
             async with asyncio.timeout(_SECONDS):
-                about = self._record(cluster, AuditEntry(AuditFact.FACTS_LOST, {}))
+                about = self._record(cluster, AuditEntry(fact=AuditFact.FACTS_LOST, detail={}))
                 start = await self._open(cluster, cluster, admin).check(about, start)
         except (KafkaError, TimeoutError) as error:
             _LOG.info("%s: the audit log can't be checked now: %r", cluster.key, error)
@@ -174,4 +174,13 @@ class AuditService:
     def _record(self, about: AnyResource, entry: AuditEntry) -> AuditRecord:
         at = entry.at or format_time(self._context.clock())
         job = entry.job or f"{about.namespace}/{about.name}"
-        return AuditRecord(entry.fact, at, job, about.uid, entry.run, entry.plan_hash, entry.distinct, entry.detail)
+        return AuditRecord(
+            fact=entry.fact,
+            at=at,
+            job=job,
+            uid=about.uid,
+            run=entry.run,
+            plan_hash=entry.plan_hash,
+            distinct=entry.distinct,
+            detail=entry.detail,
+        )

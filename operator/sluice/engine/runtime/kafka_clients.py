@@ -329,7 +329,11 @@ class KafkaClients:
             raise ClusterNotReadyError(namespace, name, "its nodes haven't been created yet")
         secret = await self._secret(cluster, f"{name}-operator", "tls.crt", "tls.key", "ca.crt", optional=_FOR_QUORUM)
         settings = ConnectionSettings(
-            addresses, tls=True, ca_pem=secret["ca.crt"], cert_pem=secret["tls.crt"], key_pem=secret["tls.key"]
+            bootstrap_servers=addresses,
+            tls=True,
+            ca_pem=secret["ca.crt"],
+            cert_pem=secret["tls.crt"],
+            key_pem=secret["tls.key"],
         )
         # The controllers have a CA of their own. If the Secret has credentials for it, they get separate settings.
         if any(entry not in secret for entry in _FOR_QUORUM):
@@ -342,7 +346,7 @@ class KafkaClients:
         if login is None or not login.type.by_token:
             self.tokens.stop_renewing(cluster.key)
         settings = ConnectionSettings(
-            tuple(external.bootstrap_servers),
+            bootstrap_servers=tuple(external.bootstrap_servers),
             tls=external.tls is not None,
             ca_pem=await self._read_external_ca(cluster, external),
             read_only=external.read_only,

@@ -85,7 +85,7 @@ class MeasuringReconciler(Protocol):
         ...
 
 
-@dataclass
+@dataclass(kw_only=True)
 class Context:
     """Dependencies of every reconciler; created once in ``handlers/startup.py``.
 

@@ -247,7 +247,12 @@ class TopicSchemas:
         subject = f"{name}-key" if of_keys else spec.subject_for(name)
         async with self.open_registry(cluster) as registry:
             client = registry.make_client(topic["metadata"]["namespace"])
-            return [await client.find_version(subject, SchemaText(t.format, t.definition, t.imports)) for t in texts]
+            return [
+                await client.find_version(
+                    subject, SchemaText(format=t.format, definition=t.definition, imports=t.imports)
+                )
+                for t in texts
+            ]
 
     async def _read_access(self, cluster: Cluster) -> RegistryAccess:
         spec = cluster.spec.schema_registry

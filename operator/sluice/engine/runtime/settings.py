@@ -28,7 +28,7 @@ _SHORTEST_CREDENTIALS: Final = 60
 """Seconds. A kubelet takes about as long to show a changed Secret to a pod."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Settings:
     """The operator's settings, set by the chart or a developer.
 

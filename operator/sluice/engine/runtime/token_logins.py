@@ -139,7 +139,12 @@ class TokenLogins:
             if not ca:
                 raise TokenError(f"Secret {trust.name} doesn't contain a PEM CA certificate")
         return ClientCredentials(
-            endpoint.token_url, client["clientId"], client["clientSecret"], endpoint.scope, endpoint.audience, ca
+            url=endpoint.token_url,
+            client_id=client["clientId"],
+            client_secret=client["clientSecret"],
+            scope=endpoint.scope,
+            audience=endpoint.audience,
+            ca_pem=ca,
         )
 
     async def _build_aws_source(

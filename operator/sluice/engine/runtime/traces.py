@@ -93,7 +93,12 @@ class OperatorTraces:
                 }
                 error = next(filter(None, map(_name_failure, results.values())), None)
                 end = context.clock().timestamp()
-                self._send(FinishedSpan(f"reconcile {first.kind}", start, end, attributes, error), replay)
+                self._send(
+                    FinishedSpan(
+                        name=f"reconcile {first.kind}", start=start, end=end, attributes=attributes, error=error
+                    ),
+                    replay,
+                )
             if context.index.get(first) is None:
                 self._rooted.pop(first, None)
 
@@ -102,7 +107,12 @@ class OperatorTraces:
         if self._sender is not None and (replay := self._context.index.get(key)) is not None:
             end = self._context.clock().timestamp()
             attributes = {**_name_replay(key), **attributes}
-            self._send(FinishedSpan(f"replay {phase}", _creation_time(replay), end, attributes, error), replay)
+            self._send(
+                FinishedSpan(
+                    name=f"replay {phase}", start=_creation_time(replay), end=end, attributes=attributes, error=error
+                ),
+                replay,
+            )
 
     def build_worker_files(self, uid: str) -> dict[str, str]:
         """The files with which the workers of the ReplayJob with this UID add to its trace; none if tracing is off."""
@@ -142,7 +152,11 @@ class OperatorTraces:
                 created = _creation_time(replay)
                 attributes = {**_name_replay(key), "sluice.replay.uid": uid}
                 end = created + _ROOT_SECONDS
-                self._sender.send(FinishedSpan("replay", created, end, attributes, trace=span.trace, is_root=True))
+                self._sender.send(
+                    FinishedSpan(
+                        name="replay", start=created, end=end, attributes=attributes, trace=span.trace, is_root=True
+                    )
+                )
         self._sender.send(span)
 
 

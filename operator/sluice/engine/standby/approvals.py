@@ -47,7 +47,13 @@ def _build_entry(current: RestorePass, extension: RequestExtension, glass: Recor
         "openNow": extension.opens_now,
     }
     distinct = " ".join([glass.user, extension.user, *extension.allow_missing])
-    return AuditEntry(AuditFact.BREAK_GLASS_EXTENDED, detail, distinct, current.run_name, extension.plan_hash)
+    return AuditEntry(
+        fact=AuditFact.BREAK_GLASS_EXTENDED,
+        detail=detail,
+        distinct=distinct,
+        run=current.run_name,
+        plan_hash=extension.plan_hash,
+    )
 
 
 async def remember_primary_approvals(step: StandbyPass) -> None:

@@ -24,7 +24,7 @@ class RefillVerification:
     damage: DamagedOffsets | None = None
 
 
-@dataclass
+@dataclass(kw_only=True)
 class CopyChecks:
     """The checks of one standby.
 

@@ -175,7 +175,7 @@ async def _include_new_keys(step: StandbyPass, topic: StandbyTopic) -> KeyRemova
     commit = catalog.head.number if catalog.head else 0
     now = step.current.context.clock()
     if progress is None:
-        progress = KeyRemovalProgress(len(erased), keys, commit, now)
+        progress = KeyRemovalProgress(erasures=len(erased), keys=keys, commit=commit, advanced=now)
     known[topic.target_id] = replace(progress, erasures=len(erased), keys=keys, commit=commit, started=None)
     return known[topic.target_id]
 
@@ -235,7 +235,9 @@ async def _continue_search(
     the last value. When that value is gone, it reads again from the first value.
     """
     if search.awaits_compaction and search.first_value is not None:
-        last_value_check = ReplicaSearch(search.place, search.broker, search.last_value + 1, search.last_value)
+        last_value_check = ReplicaSearch(
+            place=search.place, broker=search.broker, end=search.last_value + 1, position=search.last_value
+        )
         await _read_replica(cluster, topic_id, last_value_check, sought, until)
         if not last_value_check.is_clean:
             return False

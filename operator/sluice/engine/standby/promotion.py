@@ -64,7 +64,7 @@ async def record_approval(
     """
     record = known.record
     request = _build_request(current, record, wanted, approval)
-    approved = ApprovedPromotion(request, approval, commit, is_opening=current.is_opening)
+    approved = ApprovedPromotion(request=request, approval=approval, commit=commit, is_opening=current.is_opening)
     if record.tail_commit:  # a changed request continues the last stage, because no record can follow a tail
         approved = replace(approved, last_commit=record.last_commit, tail_commit=record.tail_commit)
     record = replace(record, promotion=approved)
@@ -96,11 +96,11 @@ def _build_request(
     archives = current.context.archives
     glass = approval.broken_glass if approval else None
     return PromotionRequest(
-        hash_promotion(current.restore_from, record),
-        wanted.mode,
-        record.kafka_id,
-        f"{cluster.namespace}/{cluster.name}",
-        archives.read_clock_ms(),
+        id=hash_promotion(current.restore_from, record),
+        mode=wanted.mode,
+        kafka_id=record.kafka_id,
+        cluster=f"{cluster.namespace}/{cluster.name}",
+        time_ms=archives.read_clock_ms(),
         requested_by=cluster.annotations.get(REQUESTED_BY, ""),
         reason=wanted.reason or "",
         approvers=tuple(given.user for given in approval.approvers) if approval else (),
@@ -133,7 +133,7 @@ async def cancel_promotion(step: StandbyPass, workers: StandbyWorkers) -> None:
 async def _audit_cancellation(current: RestorePass, request: PromotionRequest, message: str) -> None:
     cluster = current.cluster
     detail = {"message": message, "by": cluster.annotations.get(REQUESTED_BY, "")}
-    entry = AuditEntry(AuditFact.CANCELLED, detail, run=current.run_name, plan_hash=request.id)
+    entry = AuditEntry(fact=AuditFact.CANCELLED, detail=detail, run=current.run_name, plan_hash=request.id)
     await current.context.audit.write(
         cluster, cluster, current.admin, [entry], "the cancellation can't finish until it is recorded in the audit log"
     )

@@ -149,7 +149,7 @@ class Standbys:
             known.record = record
             known.is_current = True
         else:
-            self._known[key] = KnownStandby(record)
+            self._known[key] = KnownStandby(record=record)
         return record is not None
 
     async def start(self, current: RestorePass) -> RestoreStatus | None:
@@ -181,18 +181,18 @@ class Standbys:
         report_broken_glass(context, cluster, planned.status.approval)
         await audit_restore_start(current, planned, {"follow": True, "primary": newest.kafka_id})
         record = StandbyRecord(
-            archive.name,
-            archive_id,
-            newest.timeline,
-            newest.kafka_id,
-            current.kafka_id,
-            spec.parallelism,
-            planned.status.start_time or "",
-            planned.status.approval,
+            archive=archive.name,
+            archive_id=archive_id,
+            timeline=newest.timeline,
+            primary_kafka_id=newest.kafka_id,
+            kafka_id=current.kafka_id,
+            parallelism=spec.parallelism,
+            start_time=planned.status.start_time or "",
+            approval=planned.status.approval,
             random_id=draw_random_id(),
         )
         await StandbyRecords(current.admin, context.fence).write(record)
-        self._known[cluster.key] = KnownStandby(record)
+        self._known[cluster.key] = KnownStandby(record=record)
         return None
 
     async def advance(self, current: RestorePass) -> RestoreRecord | RestoreReport:

@@ -43,7 +43,7 @@ from sluice.plan.standby.takeover import has_taken_over
 from sluice.plan.standby.topics import list_wanted_topics
 
 
-@dataclass
+@dataclass(kw_only=True)
 class KnownStandby:
     """A standby as the operator remembers it. Everything but the ``record`` only saves work, and may be lost.
 
@@ -98,7 +98,7 @@ class KnownStandby:
         return status
 
 
-@dataclass
+@dataclass(kw_only=True)
 class StandbyPass:
     """One reconciliation of a standby. ``problems`` need a person, but don't stop the other steps."""
 
@@ -133,7 +133,7 @@ class StandbyPass:
         await known.save(current, replace(record, archive=archive.name))
         known.last_opened = archive, repository
         handover = await read_agreement(current, repository, record.timeline, allowed)
-        return cls(current, known, archive, repository, handover)
+        return cls(current=current, known=known, archive=archive, repository=repository, handover=handover)
 
     @classmethod
     async def open_as_before(cls, current: RestorePass, known: KnownStandby) -> StandbyPass | None:
@@ -145,7 +145,13 @@ class StandbyPass:
         # Somebody who has switched to a copy of the bucket for a rehearsal must not close the real primary.
         if current.restore_from.archive.name != archive.name or present.spec.storage != archive.spec.storage:
             return None
-        return cls(current, known, archive, repository, await repository.handovers.read(known.record.timeline))
+        return cls(
+            current=current,
+            known=known,
+            archive=archive,
+            repository=repository,
+            handover=await repository.handovers.read(known.record.timeline),
+        )
 
     @classmethod
     async def open_without_catalog(cls, current: RestorePass, known: KnownStandby) -> StandbyPass:
@@ -154,7 +160,13 @@ class StandbyPass:
         archive = archives.find(current.cluster.namespace, current.restore_from.archive.name)
         repository = await archives.open_without_catalog(archive)
         require_same_archive(archive, repository.identity.archive_id, known.record.archive_id, "standby")
-        return cls(current, known, archive, repository, await repository.handovers.read(known.record.timeline))
+        return cls(
+            current=current,
+            known=known,
+            archive=archive,
+            repository=repository,
+            handover=await repository.handovers.read(known.record.timeline),
+        )
 
     @property
     def record(self) -> StandbyRecord:
@@ -256,17 +268,17 @@ class StandbyPass:
         listed = self.record.topics.keys() & list_left_behind(self.current.restore_from)
         warnings += warn_of_exempt_topics(listed - self.given_up)
         return ObservedStandby(
-            self.current.cluster,
-            self.record,
-            self.handover,
-            self.positions,
-            newest,
-            progress,
-            complete_until,
-            known.groups,
-            known.groups_time,
-            warnings,
-            self.why_stopped,
+            cluster=self.current.cluster,
+            record=self.record,
+            handover=self.handover,
+            positions=self.positions,
+            newest=newest,
+            progress=progress,
+            complete_until=complete_until,
+            groups=known.groups,
+            groups_time=known.groups_time,
+            warnings=warnings,
+            why_stopped=self.why_stopped,
         )
 
     def list_wanted(self, at: NumberedPoint) -> dict[str, TopicAtPoint]:

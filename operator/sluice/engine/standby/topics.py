@@ -408,7 +408,15 @@ def _find_growing_topics(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) 
     growing = {}
     for name, source in wanted.items():
         config = undo_erasure_settings(source.config, {})
-        new = StandbyTopic(name, source.topic_id, "", source.replicas, config, erasures, name in JOURNAL)
+        new = StandbyTopic(
+            name=name,
+            source_id=source.topic_id,
+            target_id="",
+            replicas=source.replicas,
+            config=config,
+            erasures=erasures,
+            is_journal=name in JOURNAL,
+        )
         topic = step.record.topics.get(name, new)
         lacks_partitions = topic.source_id == source.topic_id and len(topic.fills) < len(source.ends)
         if lacks_partitions and name not in step.residency.forbidden:

@@ -73,9 +73,19 @@ def build_standby_assignment(
     slices = []
     for route, topic in enumerate(topics):
         routes.append(
-            TopicRoute(topic.name, topic.source_id, topic.name, topic.target_id, topic.name, limits[topic.name])
+            TopicRoute(
+                source=topic.name,
+                source_id=topic.source_id,
+                target=topic.name,
+                target_id=topic.target_id,
+                positions=topic.name,
+                max_batch_bytes=limits[topic.name],
+            )
         )
-        slices += [Slice(route, number, fill.start, fill.end, fill.shard) for number, fill in enumerate(topic.fills)]
+        slices += [
+            Slice(topic=route, partition=number, start=fill.start, end=fill.end, shard=fill.shard)
+            for number, fill in enumerate(topic.fills)
+        ]
     fills = [fill for topic in topics for fill in topic.fills]  # in the order of the slices
     return Assignment(
         name=name,
@@ -90,12 +100,12 @@ def build_standby_assignment(
         archive=ArchiveReading(record.archive_id, commits=tuple(topic.fills[0].commit for topic in topics)),
         bookmarks=tuple((fill.start,) for fill in fills),
         standby=StandbyCopy(
-            record.timeline,
-            record.map_topic_id,
-            tuple(fill.commit for fill in fills),
-            tuple(route for route, topic in enumerate(topics) if topic.ends_at_point),
-            record.last_commit,
-            record.tail_commit,
+            timeline=record.timeline,
+            map_topic_id=record.map_topic_id,
+            commits=tuple(fill.commit for fill in fills),
+            state_routes=tuple(route for route, topic in enumerate(topics) if topic.ends_at_point),
+            last_commit=record.last_commit,
+            tail_commit=record.tail_commit,
         ),
     )
 

@@ -24,7 +24,7 @@ def deletion_entry(index: Index, topic: Topic, topic_id: str, *, was_gone: bool)
     detail = {"topics": [name], "topicId": topic_id, "message": message}
     if by:
         detail["by"] = by
-    return AuditEntry(AuditFact.TOPIC_DELETED, detail, topic_id)
+    return AuditEntry(fact=AuditFact.TOPIC_DELETED, detail=detail, distinct=topic_id)
 
 
 def shortening_entry(index: Index, cluster: Cluster, topic: Topic, plan: TopicChanges) -> AuditEntry:
@@ -37,7 +37,7 @@ def shortening_entry(index: Index, cluster: Cluster, topic: Topic, plan: TopicCh
         confirmations |= requesters.class_confirmations(index.get(cluster.key), wanted.class_)
     detail = requesters.shortening_detail(f"the retention of topic {name}", plan.cuts, confirmations)
     distinct = f"{topic.generation} {cluster.generation} {plan.cuts}"
-    return AuditEntry(AuditFact.RETENTION_SHORTENED, {"topics": [name], **detail}, distinct)
+    return AuditEntry(fact=AuditFact.RETENTION_SHORTENED, detail={"topics": [name], **detail}, distinct=distinct)
 
 
 def trimming_entry(
@@ -52,4 +52,8 @@ def trimming_entry(
     )
     offsets = {str(place.partition): offset for place, offset in sorted(before.items())}
     distinct = now.strftime("%Y-%m-%d %H" if unconsumed else "%Y-%m-%d")
-    return AuditEntry(AuditFact.RECORDS_TRIMMED, {"topics": [name], "before": offsets, "message": message}, distinct)
+    return AuditEntry(
+        fact=AuditFact.RECORDS_TRIMMED,
+        detail={"topics": [name], "before": offsets, "message": message},
+        distinct=distinct,
+    )

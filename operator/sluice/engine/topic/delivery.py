@@ -109,7 +109,7 @@ class ReplicationCheck(ReportingStep[Topic, TopicScan]):
         return reports
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _TopicSample:
     """A topic's last sample, for the id, partitions and spec in ``subject``. Times are Unix seconds.
 
@@ -180,7 +180,7 @@ class LogSampler(ReportingStep[Topic, TopicScan]):
         sample = self._samples.get(topic.key)
         if sample is None:
             stored = _read_verdicts(topic, _list_sampled_conditions(topic), found)
-            sample = _TopicSample(subject, now, verdicts=stored)
+            sample = _TopicSample(subject=subject, since=now, verdicts=stored)
             self._samples[topic.key] = sample
         elif sample.subject != subject:
             sample.subject = subject

@@ -94,7 +94,7 @@ class TopicReconciler:
         """Reconcile the Topics of one cluster, and return an outcome or error for each key."""
         due = DueObjects[Topic](self._context, keys)
         results: Results = {**dict.fromkeys(keys, Outcome()), **await self._leave(due)}
-        scan = TopicScan(self._context, due.live)
+        scan = TopicScan(context=self._context, resources=due.live)
         results |= await run_steps(_OPENING, scan)
         if scan.resources:
             for key, result in (await self._apply_with_drift_scan(scan)).items():
@@ -145,7 +145,7 @@ class TopicReconciler:
         settled = _is_settled(scan)
         if fingerprint is not None:
             async for topics in drift.read_topics(except_for=due):
-                others = TopicScan(self._context, topics)
+                others = TopicScan(context=self._context, resources=topics)
                 await run_steps(_OPENING, others)  # errors are reported by each Topic's own reconciliation
                 results |= await self._apply(others)
                 settled = settled and _is_settled(others)

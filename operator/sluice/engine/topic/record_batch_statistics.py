@@ -173,7 +173,7 @@ class LogTally:
         kind = WriterKind.IDEMPOTENT if producer >= 0 else WriterKind.PLAIN
         kind = WriterKind.TRANSACTIONAL if is_transactional else kind
         named = producer if producer >= 0 and ((producer, kind) in writers or len(writers) < _MOST_WRITERS) else None
-        return writers.setdefault((named, kind), WriterTally(named, kind, example))
+        return writers.setdefault((named, kind), WriterTally(producer_id=named, kind=kind, example=example))
 
 
 def _keep_committed(batches: Sequence[RecordBatch], aborted: Sequence[tuple[int, int]]) -> Iterator[RecordBatch]:

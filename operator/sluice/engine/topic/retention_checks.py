@@ -72,7 +72,7 @@ _FIELDS: Final = {
 """Fields of a `RetentionWatch` by the condition that they are for."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _TopicCheck:
     """The state of one check of a topic's records.
 
@@ -153,7 +153,7 @@ class RetentionWatcher:
         if last is not None and last.topic_id != described.id:
             last = None
         waits = is_retention_waiting(plan.refused | plan.ignored)
-        return _TopicCheck(topic, described, retention, waits, last)
+        return _TopicCheck(topic=topic, described=described, retention=retention, waits=waits, last=last)
 
     def _report(self, scan: TopicScan, check: _TopicCheck, now: datetime) -> StepReport:
         """Turn a finished check into conditions and ``status.retentionWatch``, and remember it for the next check."""
@@ -261,13 +261,13 @@ class RetentionWatcher:
                 continue
             groups = self._context.index.claiming(cluster.key, "ConsumerGroup", rule.groups)
             backlogs[name] = Backlog(
-                rule,
-                checks[name].retention.keep,
-                ends.found[name],
-                old_enough.found[name],
-                committed.found,
-                replay_positions(topics[name], jobs),
-                disks,
+                rule=rule,
+                keep=checks[name].retention.keep,
+                ends=ends.found[name],
+                older=old_enough.found[name],
+                committed=committed.found,
+                replays=replay_positions(topics[name], jobs),
+                disks=disks,
                 moved=until_consumed.moved_groups(groups, checks[name].last),
             )
 

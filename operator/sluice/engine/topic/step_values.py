@@ -17,7 +17,7 @@ from sluice.plan.topic.changes import ObservedTopic, TopicChanges
 from sluice.plan.topic.retention_check_findings import RetentionVerdict
 
 
-@dataclass
+@dataclass(kw_only=True)
 class TopicScan(ClusterScan[Topic]):
     """One reconciliation of a batch of Topics of one cluster. Each attribute is set by one step, in this order.
 

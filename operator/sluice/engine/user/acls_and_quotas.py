@@ -173,7 +173,9 @@ async def _with_principals(
 
     def describe_login(name: str, login: str) -> ObservedUser:
         login_acls = None if observed[name].acls is None else frozenset(acls.get(principal(login), ()))
-        return ObservedUser(login_acls, passwords.get(login, {}), quotas.get(login, {}), quotas_unread=quotas_unread)
+        return ObservedUser(
+            acls=login_acls, scram=passwords.get(login, {}), quotas=quotas.get(login, {}), quotas_unread=quotas_unread
+        )
 
     completed = {}
     for name, matching in candidates.items():

@@ -100,7 +100,9 @@ class UserPrincipals(RotatingCredentials):
         valid = external_rotation.valid_principals(self.user, self.observed, issued.login if issued else None)
         all_ended = any(has_placeholder(state.scram) for state in self.observed.principals.values())
         has_foreign_traces = bool(self.observed.traces) and not ours
-        return FoundCredentials(issued, valid, ours, has_foreign_traces, all_ended=all_ended), valid
+        return FoundCredentials(
+            issued=issued, listed=valid, ours=ours, adopting=has_foreign_traces, all_ended=all_ended
+        ), valid
 
     def _make_room_for_rotation(self, verdicts: list[PrincipalVerdict]) -> tuple[str | None, list[PrincipalVerdict]]:
         """The reason why a rotation has to wait. Without one, the returned verdicts end all previous principals."""

@@ -47,7 +47,7 @@ class FixedCredentials(CredentialsStrategy):
         name = user_name(user)
         has_external_credentials = acl_and_quota_changes.has_external_credentials(user.spec)
         self._check_no_login()
-        self.access = ClientAccess(name, "")
+        self.access = ClientAccess(user_name=name, bootstrap_servers="")
         if not has_external_credentials:
             self.access, self._times = await access_of(context, self.cluster, user, secret)
 

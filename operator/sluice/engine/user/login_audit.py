@@ -115,4 +115,4 @@ def _make_entry(user: User, fact: AuditFact, at: datetime, login: str, message: 
     detail = {"userName": user_name(user), "login": login, "message": message}
     if by:
         detail["by"] = by
-    return AuditEntry(fact, detail, distinct=login, at=format_time(at))
+    return AuditEntry(fact=fact, detail=detail, distinct=login, at=format_time(at))

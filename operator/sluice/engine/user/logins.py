@@ -297,7 +297,12 @@ class UserLogins(RotatingCredentials):
         adopting = bool(self.observed.traces) and not ours
         last = max(self.observed.revocations, default=None)
         found = FoundCredentials(
-            read_issued_login(self.work), self.observed.logins.keys(), ours, adopting, self.observed.revoked, last
+            issued=read_issued_login(self.work),
+            listed=self.observed.logins.keys(),
+            ours=ours,
+            adopting=adopting,
+            revoked=self.observed.revoked,
+            last_revocation=last,
         )
         found, replacement = await self._decide_replacement(found)
         if replacement is None and found.issued is not None:

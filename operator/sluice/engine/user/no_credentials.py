@@ -46,7 +46,7 @@ class NoCredentials(CredentialsStrategy):
         name = user_name(self.user)
         if not cluster.status.logins:
             raise ClusterNotReadyError(cluster.namespace, cluster.name, self._explain_missing_logins())
-        self.access = ClientAccess(name, "")
+        self.access = ClientAccess(user_name=name, bootstrap_servers="")
         await add_finalizer(self.context, user)
         placeholder = placeholder_login(name)
         secrets = [secret for secret in await secrets_of(self.context, user) if secret.body is not None]

@@ -74,7 +74,9 @@ async def _build_login(context: Context, cluster: Cluster, data: Mapping[str, st
             return None
         # Without TLS, SCRAM still doesn't reveal the password, and this login only asks for the brokers.
         ca_pem = await trusted_ca(context, cluster) if entry.uses_tls else None
-        where = ConnectionSettings(tuple(entry.bootstrap_servers.split(",")), tls=entry.uses_tls, ca_pem=ca_pem)
+        where = ConnectionSettings(
+            bootstrap_servers=tuple(entry.bootstrap_servers.split(",")), tls=entry.uses_tls, ca_pem=ca_pem
+        )
     return dataclasses.replace(
         where,
         cert_pem=None,

@@ -171,12 +171,17 @@ class UserReconciler:
 
     async def _apply_all(self, users: Sequence[User]) -> Results:
         with cache_cluster_secrets():
-            scan = UserScan(self._context, users, self._open_access, self._unused_periods)
+            scan = UserScan(
+                context=self._context,
+                resources=users,
+                open_access=self._open_access,
+                unused_periods=self._unused_periods,
+            )
             return await run_steps(self._shared_steps(), scan)
 
     async def _apply_spec(self, scan: UserScan, user: User) -> Outcome | Exception:
         self._context.clusters.resolve(user.spec.cluster_ref, user.namespace)  # the namespace may be refused by now
-        work = UserWork(self._context, [user], scan, scan.observed[user.key])
+        work = UserWork(context=self._context, resources=[user], scan=scan, observed=scan.observed[user.key])
         try:
             return (await run_steps(self._own_steps(), work))[user.key]
         except ChangedError:

@@ -34,7 +34,7 @@ REVOKED: Final = "this User's previous credentials have been revoked"
 _AGAIN_SECONDS: Final = 5.0
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class UserRevocation:
     """A revocation whose credentials were deleted in Kafka, while the User waits for its next login.
 
@@ -83,7 +83,7 @@ class UserRevocation:
         elif observed.scram or observed.logins.keys() - {login}:
             await acls_and_quotas.end_logins(admin, name, {**observed.logins, name: observed.scram}, but=login)
         await record_revoked_passwords(context, admin, user, observed, login)
-        return cls(context, cluster, admin, user, successor, ended)
+        return cls(context=context, cluster=cluster, admin=admin, user=user, successor=successor, ended=ended)
 
     async def report(self, result: Outcome | Exception) -> Outcome | Exception:
         """Confirm and audit the revocation of a User that is paused or can't be applied. Returns its new result.

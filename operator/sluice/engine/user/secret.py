@@ -111,7 +111,9 @@ class UserSecret:
         """The `password_digest` of the password in this Secret."""
         password = self.data.get("password")
         record = self.data.get(PASSWORD_RECORD)
-        access = ClientAccess(self.data.get("username", ""), "", password=password, password_record=record)
+        access = ClientAccess(
+            user_name=self.data.get("username", ""), bootstrap_servers="", password=password, password_record=record
+        )
         return password_digest(access, cluster_id)
 
     @property
@@ -375,7 +377,7 @@ async def _read_addresses(context: Context, cluster: Cluster, user: User, secret
             files = await _cluster_secret(context, cluster, trusted.name, trusted.key)
             ca_pem = read_ca_certificates(cluster, trusted.name, files[trusted.key])
         addresses = ",".join(map(with_port, external.bootstrap_servers))
-        return ClientAccess(name, addresses, tls=external.tls is not None, ca_pem=ca_pem)
+        return ClientAccess(user_name=name, bootstrap_servers=addresses, tls=external.tls is not None, ca_pem=ca_pem)
     listener = user.spec.listener or listener_for(cluster, user.spec.authentication, secret.listener_in(cluster))
     if listener is None:
         raise WaitingError(
@@ -389,7 +391,9 @@ async def _read_addresses(context: Context, cluster: Cluster, user: User, secret
         why = f"listener {listener} has no address yet, or isn't available on every broker yet"
         raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
     ca_pem = await trusted_ca(context, cluster) if entry.uses_tls else None
-    return ClientAccess(name, entry.bootstrap_servers, tls=entry.uses_tls, ca_pem=ca_pem, listener=listener)
+    return ClientAccess(
+        user_name=name, bootstrap_servers=entry.bootstrap_servers, tls=entry.uses_tls, ca_pem=ca_pem, listener=listener
+    )
 
 
 async def trusted_ca(context: Context, cluster: Cluster) -> str:

@@ -30,7 +30,7 @@ from sluice.plan.user.tokens import PreparedSubject
 logger = logging.getLogger(__name__)
 
 
-@dataclass
+@dataclass(kw_only=True)
 class UserScan(ClusterScan[User]):
     """The Users of one cluster that are reconciled together, with the Kafka state and broker waits that they share.
 
@@ -50,7 +50,7 @@ class UserScan(ClusterScan[User]):
     claimed_subjects: dict[str, str] = field(default_factory=dict)
 
 
-@dataclass
+@dataclass(kw_only=True)
 class UserWork(Scan[User]):
     """The state of one User's reconciliation, which each step reads and amends.
 

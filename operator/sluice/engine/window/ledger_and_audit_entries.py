@@ -59,7 +59,7 @@ class WindowJournal:
             detail["by"] = by
         # A backup can bring a window back, which then starts and ends once more.
         start = format_time(window.status.stopped_at) if fact in _UNDOINGS and window.status.stopped_at else ""
-        entry = AuditEntry(fact, detail, start, job=f"{spec.former.namespace}/{spec.former.name}")
+        entry = AuditEntry(fact=fact, detail=detail, distinct=start, job=f"{spec.former.namespace}/{spec.former.name}")
         stays = f"topic {spec.topic_name} is left unchanged"
         await self._context.audit.write(window, self._cluster, self._admin, [entry], stays)
 

@@ -145,7 +145,16 @@ class DeletedTopicReconciler:
         topics = await observe_window_topics(cluster, admin, {window.spec.topic_name for window in windows})
         journal = WindowJournal(context, cluster, admin)
         overrides = all_overrides(context.index)
-        return WindowScan(context, cluster, admin, topics, journal, overrides, self._saved_at, self._now())
+        return WindowScan(
+            context=context,
+            cluster=cluster,
+            admin=admin,
+            topics=topics,
+            journal=journal,
+            overrides=overrides,
+            saved_at=self._saved_at,
+            now=self._now(),
+        )
 
     async def _keep_minimum_retentions_of(self, retained: DeletedTopic) -> Outcome:
         """Keep a retained topic's DeletedTopic until its minimum retentions end, or a new Topic inherits them."""

@@ -53,7 +53,7 @@ _OFFSETS_EVERY: Final = timedelta(minutes=10)
 """Interval for saving group offsets, which reads the offsets of all groups of the cluster and the whole ledger."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class WindowScan:
     """Shared state of one reconciliation of a cluster's windows. ``saved_at`` is when each last saved its offsets."""
 

@@ -57,7 +57,7 @@ AUDIT_SECONDS: Final = 2.0
 """Longest wait for the audit log entry before ACLs are revoked."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class CredentialFiles:
     """The files for the workers' Secret, their Kafka user name, and the time of the next check.
 
@@ -196,11 +196,13 @@ class WorkerCredentials:
             await revoke_all_logins(admin, name, own_login)
 
         if not route.own:
-            return CredentialFiles(_with_ca(route, route.shared), name, now + CHECK_EVERY, own=False)
+            return CredentialFiles(
+                files=_with_ca(route, route.shared), user=name, renew_at=now + CHECK_EVERY, own=False
+            )
         if route.authority is not None:
             pair, due = self._ensure_certificate(route.authority, name, decode_secret(secret))
             files = _with_ca(route, {"user.crt": pair.cert_pem, "user.key": pair.key_pem})
-            return CredentialFiles(files, name, min(due, now + CHECK_EVERY))
+            return CredentialFiles(files=files, user=name, renew_at=min(due, now + CHECK_EVERY))
 
         mechanism = route.access.sasl_mechanism or OWN_SCRAM
         try:
@@ -209,12 +211,12 @@ class WorkerCredentials:
         except KafkaRefusedError as error:
             return _fall_back(workers, route, own_login, error, now + CHECK_EVERY)
         return CredentialFiles(
-            _with_ca(route, {"username": login.user, "password": login.password}),
-            login.user,
-            min(login.due, now + CHECK_EVERY),
-            login.since,
-            login.fresh,
-            ("their password in Kafka",) if login.lost else (),
+            files=_with_ca(route, {"username": login.user, "password": login.password}),
+            user=login.user,
+            renew_at=min(login.due, now + CHECK_EVERY),
+            since=login.since,
+            fresh=login.fresh,
+            lost=("their password in Kafka",) if login.lost else (),
         )
 
     @property
@@ -254,13 +256,15 @@ def _fall_back(
             raise error
         files = _with_ca(route, {"username": own_login.user, "password": own_login.password})
         since = format_time(own_login.since) if own_login.since else None
-        return CredentialFiles(files, own_login.user, renew_at, since)
+        return CredentialFiles(files=files, user=own_login.user, renew_at=renew_at, since=since)
     if route.withheld is not None:
         raise route.withheld(error.message) from error
     if not route.shared:
         raise error
     note = access_warnings.warn_of_refused_login(workers.kind.noun, error.message)
-    return CredentialFiles(_with_ca(route, route.shared), workers.run_name, renew_at, own=False, note=note)
+    return CredentialFiles(
+        files=_with_ca(route, route.shared), user=workers.run_name, renew_at=renew_at, own=False, note=note
+    )
 
 
 def _list_wanted_acls(run_name: str, user: str, side: WorkerCluster, route: AccessRoute) -> set[AclBinding]:
@@ -412,7 +416,7 @@ def worker_acls(
 def _login_settings(route: AccessRoute, made: CredentialFiles) -> ConnectionSettings:
     """Settings for an admin client that connects to an external cluster as the workers do."""
     return ConnectionSettings(
-        route.access.bootstrap_servers,
+        bootstrap_servers=route.access.bootstrap_servers,
         tls=route.access.tls,
         ca_pem=route.ca_pem,
         sasl_mechanism=route.access.sasl_mechanism,

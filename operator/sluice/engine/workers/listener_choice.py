@@ -37,7 +37,7 @@ Connect = Callable[[WorkerCluster], Awaitable[KafkaAdmin]]
 """Returns the admin client of one of the workers' clusters."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class AccessRoute:
     """The connection and identity with which workers reach a cluster.
 
@@ -173,10 +173,10 @@ async def _find_listener_route(
     addresses = tuple(entry.bootstrap_servers.split(","))
     if authentication is AuthenticationType.SCRAM_SHA_512:
         access = KafkaAccess(addresses, tls=True, sasl_mechanism=OWN_SCRAM)
-        return AccessRoute(access, own=True, ca_pem=trusted["ca.crt"])
+        return AccessRoute(access=access, own=True, ca_pem=trusted["ca.crt"])
     signing = await _read_secret(context, cluster, names.clients_issuer_secret(cluster.name), "ca.crt", "ca.key")
     return AccessRoute(
-        KafkaAccess(addresses, tls=True),
+        access=KafkaAccess(addresses, tls=True),
         own=True,
         ca_pem=trusted["ca.crt"],
         authority=KeyPair(signing["ca.crt"], signing["ca.key"]),
@@ -201,7 +201,9 @@ async def _find_external_route(
     if login is not None and login.type in EXTERNAL_SCRAM:
         access = KafkaAccess(addresses, tls=settings.tls, sasl_mechanism=login.type.value)
         shared = {} if withheld else _make_shared_files(settings)
-        return AccessRoute(access, True, settings.ca_pem, shared=shared, withheld=withheld, foreign=True)
+        return AccessRoute(
+            access=access, own=True, ca_pem=settings.ca_pem, shared=shared, withheld=withheld, foreign=True
+        )
     if login is not None and withheld is not None:
         raise withheld(f"that requires SCRAM, but Sluice connects to that cluster with {login.type.value}")
     if login is None:
@@ -209,7 +211,7 @@ async def _find_external_route(
     else:
         note = access_warnings.warn_of_shared_login(workers.kind.noun, has_short_tokens=_has_short_tokens(settings))
     return AccessRoute(
-        KafkaAccess(addresses, tls=settings.tls, sasl_mechanism=settings.sasl_mechanism),
+        access=KafkaAccess(addresses, tls=settings.tls, sasl_mechanism=settings.sasl_mechanism),
         own=False,
         ca_pem=settings.ca_pem,
         shared=_make_shared_files(settings),

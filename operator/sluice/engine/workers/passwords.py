@@ -36,7 +36,7 @@ logger = logging.getLogger(__name__)
 _QUOTA: Final = "producer_byte_rate"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class GrantedLogin:
     """The workers' current SCRAM login. ``fresh``: it is new. ``lost``: it was deleted in Kafka, and is restored."""
 
@@ -80,11 +80,13 @@ async def ensure_worker_login(
         password = new_password()
         await admin.upsert_scram(plan.user, password, mechanism)
         logger.info("%s: created a password for %s", run, plan.user)
-        return GrantedLogin(plan.user, password, format_time(now), plan.due, fresh=True)
+        return GrantedLogin(user=plan.user, password=password, since=format_time(now), due=plan.due, fresh=True)
     lost = mechanism not in known.get(plan.user, frozenset())
     if lost:
         await admin.upsert_scram(plan.user, present.password, mechanism)
-    return GrantedLogin(plan.user, present.password, format_time(present.since or now), plan.due, lost=lost)
+    return GrantedLogin(
+        user=plan.user, password=present.password, since=format_time(present.since or now), due=plan.due, lost=lost
+    )
 
 
 async def revoke_all_logins(admin: KafkaAdmin, run: str, present: WorkerLogin | None) -> None:

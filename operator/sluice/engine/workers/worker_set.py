@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import dataclass
 from typing import Literal
 
 from sluice.api.base import ClusterReference
@@ -38,10 +38,17 @@ class WorkerKind:
 
     def objects(self, owner: AnyResource) -> WorkerObjects:
         """The names of the Job, Secrets and ConfigMaps of an owner's workers."""
-        return WorkerObjects(self.kind, self.noun, owner.name, owner.namespace, owner.uid, owner.owner_reference())
+        return WorkerObjects(
+            kind=self.kind,
+            noun=self.noun,
+            name=owner.name,
+            namespace=owner.namespace,
+            uid=owner.uid,
+            owner=owner.owner_reference(),
+        )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class WorkerCluster:
     """A cluster that workers use, and the topics that they may read and write there.
 
@@ -68,7 +75,7 @@ class WorkerCluster:
         return text if self.label is None else f"{text} ({self.label})"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class WorkerSet:
     """The workers of one object.
 
@@ -85,7 +92,6 @@ class WorkerSet:
     kind: WorkerKind
     owner: AnyResource
     clusters: Sequence[WorkerCluster]
-    _: KW_ONLY
     has_started: bool
     template: WorkerPodTemplate | None
     backoff_limit: int

@@ -142,7 +142,14 @@ class _PartitionDecoder:
             replicas, isr, offline = known.get(body[at : at + self._length]) or self._decode_lists(at)
             at += self._length
             partitions.append(
-                PartitionDescription(number, leader if leader >= 0 else None, epoch, replicas, isr, offline)
+                PartitionDescription(
+                    id=number,
+                    leader=leader if leader >= 0 else None,
+                    leader_epoch=epoch,
+                    replicas=replicas,
+                    isr=isr,
+                    offline=offline,
+                )
             )
         reader.at = at
         return tuple(sorted(partitions, key=attrgetter("id")))

@@ -22,26 +22,33 @@ _RATE: Final = "[$__rate_interval]"
 
 def _number(title: str, text: str, query: str, colors: tuple[tuple[float | None, str], ...] = NONE_IS_GOOD) -> Panel:
     return Panel(
-        title, text, (PanelQuery(query),), Visualization.NUMBER, colors=colors, none="unknown", width=4, height=4
+        title=title,
+        description=text,
+        queries=(PanelQuery(query),),
+        show=Visualization.NUMBER,
+        colors=colors,
+        none="unknown",
+        width=4,
+        height=4,
     )
 
 
 def _by_broker(title: str, text: str, query: str, unit: str = "short") -> Panel:
-    return Panel(title, text, (PanelQuery(query, "broker {{broker}}"),), unit=unit)
+    return Panel(title=title, description=text, queries=(PanelQuery(query, "broker {{broker}}"),), unit=unit)
 
 
 _WELL: Final = (
     Panel(
-        "State",
-        "The reason of the cluster's Ready condition. It is red while the condition isn't True.",
-        (
+        title="State",
+        description="The reason of the cluster's Ready condition. It is red while the condition isn't True.",
+        queries=(
             PanelQuery(
                 "max by (reason) (sluice_object_ready"
                 '{kind="MessagingCluster",namespace="$kafka_namespace",name="$cluster"})',
                 "{{reason}}",
             ),
         ),
-        Visualization.NUMBER,
+        show=Visualization.NUMBER,
         colors=ONE_IS_GOOD,
         by_name=True,
         none="unknown",
@@ -83,25 +90,25 @@ _WELL: Final = (
 _FULL: Final = (
     lagging_groups_panel(8),
     Panel(
-        "Disks used",
-        "How full each broker's data volume is. A broker whose disk is full stops.",
-        (
+        title="Disks used",
+        description="How full each broker's data volume is. A broker whose disk is full stops.",
+        queries=(
             PanelQuery(
                 f"1 - min by (broker) (sluice_disk_free_bytes{{{OF_CLUSTER}}})"
                 f" / min by (broker) (sluice_disk_size_bytes{{{OF_CLUSTER}}})",
                 "broker {{broker}}",
             ),
         ),
-        Visualization.BARS,
+        show=Visualization.BARS,
         unit="percentunit",
         colors=USED,
         none="unknown",
         height=7,
     ),
     Panel(
-        "Time until disks are full",
-        "Estimated from the growth in the last six hours. A disk that isn't growing has no line.",
-        (
+        title="Time until disks are full",
+        description="Estimated from the growth in the last six hours. A disk that isn't growing has no line.",
+        queries=(
             PanelQuery(
                 f"min by (broker) (sluice_disk_free_bytes{{{OF_CLUSTER}}})"
                 f" / (max by (broker) (-deriv(sluice_disk_free_bytes{{{OF_CLUSTER}}}[6h])) > 0)",
@@ -123,10 +130,10 @@ _CLIENTS: Final = (
         "s",
     ),
     Panel(
-        "Probe failures",
-        "Failures by operation. `leader` means that the broker doesn't lead its own probe partition, because it is "
-        "down or has just restarted.",
-        (
+        title="Probe failures",
+        description="Failures by operation. `leader` means that the broker doesn't lead its own probe partition, "
+        "because it is down or has just restarted.",
+        queries=(
             PanelQuery(
                 f"sum by (operation, broker) (rate(sluice_probe_errors_total{{{OF_CLUSTER}}}{_RATE}))",
                 "{{operation}} {{broker}}",
@@ -177,18 +184,18 @@ _BROKERS: Final = (
         f"max by (broker) (sluice_leaders_astray{{{OF_CLUSTER}}})",
     ),
     Panel(
-        "Replicas to move",
-        "Replicas that Sluice still has to move to other brokers.",
-        (PanelQuery(f"max(sluice_replicas_to_move{{{OF_CLUSTER}}})", "to move"),),
+        title="Replicas to move",
+        description="Replicas that Sluice still has to move to other brokers.",
+        queries=(PanelQuery(f"max(sluice_replicas_to_move{{{OF_CLUSTER}}})", "to move"),),
     ),
 )
 
 _ARCHIVES: Final = (
     Panel(
-        "Age of the newest restore point",
-        "Shown for each Archive in the cluster's namespace. If the cluster were lost now, the records after this "
-        "restore point would be lost too.",
-        (
+        title="Age of the newest restore point",
+        description="Shown for each Archive in the cluster's namespace. If the cluster were lost now, the records "
+        "after this restore point would be lost too.",
+        queries=(
             PanelQuery(
                 'time() - max by (name) (sluice_archive_restore_point_timestamp_seconds{namespace="$kafka_namespace"})',
                 "{{name}}",
@@ -199,10 +206,12 @@ _ARCHIVES: Final = (
         width=12,
     ),
     Panel(
-        "Delay of the standby",
-        "Shown if this cluster is a standby. It contains all records of the primary that are older than this, except "
-        "in topics that are still being filled.",
-        (PanelQuery(f"time() - max(sluice_standby_complete_until_timestamp_seconds{{{OF_CLUSTER}}})", "delay"),),
+        title="Delay of the standby",
+        description="Shown if this cluster is a standby. It contains all records of the primary that are older than "
+        "this, except in topics that are still being filled.",
+        queries=(
+            PanelQuery(f"time() - max(sluice_standby_complete_until_timestamp_seconds{{{OF_CLUSTER}}})", "delay"),
+        ),
         unit="s",
         none="Not a standby, or not filled yet",
         width=12,
@@ -211,21 +220,21 @@ _ARCHIVES: Final = (
 
 _OPERATOR: Final = (
     Panel(
-        "Reconciliations",
-        "Reconciliations of all objects, by outcome. If `error` keeps occurring, see the operator's log.",
-        (PanelQuery(f"sum by (outcome) (rate(sluice_reconciles_total{_RATE}))", "{{outcome}}"),),
+        title="Reconciliations",
+        description="Reconciliations of all objects, by outcome. If `error` keeps occurring, see the operator's log.",
+        queries=(PanelQuery(f"sum by (outcome) (rate(sluice_reconciles_total{_RATE}))", "{{outcome}}"),),
         unit="cps",
     ),
     Panel(
-        "Objects that wait for the operator",
-        "Objects in the operator's work queue. The queue should not remain full for long.",
-        (PanelQuery("max by (kind) (sluice_queue_depth)", "{{kind}}"),),
+        title="Objects that wait for the operator",
+        description="Objects in the operator's work queue. The queue should not remain full for long.",
+        queries=(PanelQuery("max by (kind) (sluice_queue_depth)", "{{kind}}"),),
     ),
     Panel(
-        "Leading operator replicas",
-        "Exactly one operator replica should be the leader. Without a leader, Kafka keeps running, but Sluice "
-        "reconciles nothing.",
-        (PanelQuery("sum(sluice_leader)", "leaders"),),
+        title="Leading operator replicas",
+        description="Exactly one operator replica should be the leader. Without a leader, Kafka keeps running, but "
+        "Sluice reconciles nothing.",
+        queries=(PanelQuery("sum(sluice_leader)", "leaders"),),
     ),
 )
 

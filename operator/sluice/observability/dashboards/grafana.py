@@ -37,7 +37,7 @@ class PanelQuery:
     legend: str = ""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Panel:
     """A Grafana panel: its title, description, queries and visualization."""
 

@@ -23,7 +23,7 @@ def _rate(metric: str) -> str:
 
 
 def _lines(title: str, description: str, query: str, unit: str, none: str = "No replay is running") -> Panel:
-    return Panel(title, description, (PanelQuery(query, _LEGEND),), unit=unit, none=none)
+    return Panel(title=title, description=description, queries=(PanelQuery(query, _LEGEND),), unit=unit, none=none)
 
 
 DASHBOARD: Final = Dashboard(
@@ -44,27 +44,27 @@ DASHBOARD: Final = Dashboard(
             (
                 not_ready_panel("Replays that haven't completed", f'kind="ReplayJob",{_OF}'),
                 Panel(
-                    "Progress",
-                    "The share of its range that each replay has processed.",
-                    (
+                    title="Progress",
+                    description="The share of its range that each replay has processed.",
+                    queries=(
                         PanelQuery(
                             f"max by (namespace, name) (sluice_replay_offsets_done{{{_OF}}})"
                             f" / (max by (namespace, name) (sluice_replay_offsets{{{_OF}}}) > 0)",
                             _LEGEND,
                         ),
                     ),
-                    Visualization.BARS,
+                    show=Visualization.BARS,
                     unit="percentunit",
                     none="No replay has a plan",
                     width=10,
                     height=7,
                 ),
                 Panel(
-                    "Started without approval",
-                    "Replays, erasures and restores that started without their required approvals in the selected "
-                    "time range.",
-                    (PanelQuery(_BROKEN_GLASSES),),
-                    Visualization.NUMBER,
+                    title="Started without approval",
+                    description="Replays, erasures and restores that started without their required approvals in the "
+                    "selected time range.",
+                    queries=(PanelQuery(_BROKEN_GLASSES),),
+                    show=Visualization.NUMBER,
                     colors=NONE_IS_GOOD,
                     width=6,
                     height=7,

@@ -42,15 +42,16 @@ _FIRING: Final = 'alertname=~"Sluice.*",alertstate="firing"'
 
 def _alerts_panel(description: str, alerts: str) -> Panel:
     return Panel(
-        "Alerts",
-        f"{description} Click an alert to open its runbook. This panel requires the chart's alert rules in Prometheus.",
-        (
+        title="Alerts",
+        description=f"{description} Click an alert to open its runbook. This panel requires the chart's alert rules "
+        "in Prometheus.",
+        queries=(
             PanelQuery(
                 "sum by (severity, alertname, namespace, exported_namespace, cluster, cluster_namespace, broker, kind,"
                 f" name, group, topic) ({alerts})"
             ),
         ),
-        Visualization.TABLE,
+        show=Visualization.TABLE,
         none="No alerts are firing",
         link=RUNBOOKS + "${__data.fields.alertname}.md",
         width=16,
@@ -76,10 +77,10 @@ def not_ready_panel(title: str, selector: str, among: str = "") -> Panel:
     if among:
         not_ready += f" and on (kind, namespace, name) {among}"
     return Panel(
-        title,
-        "Objects whose Ready condition isn't True, with the reason. `kubectl describe` shows the message.",
-        (PanelQuery(f"max by (kind, namespace, name, reason) ({not_ready})"),),
-        Visualization.TABLE,
+        title=title,
+        description="Objects whose Ready condition isn't True, with the reason. `kubectl describe` shows the message.",
+        queries=(PanelQuery(f"max by (kind, namespace, name, reason) ({not_ready})"),),
+        show=Visualization.TABLE,
         none="All are ready",
         width=8,
         height=7,
@@ -90,10 +91,11 @@ def lagging_groups_panel(width: int, groups: str = "") -> Panel:
     """A Grafana bar panel of the ten consumer groups with the most lag in seconds."""
     query = f"sort_desc(topk(10, max by (group) {group_series('sluice_consumer_group_lag_seconds', groups)}))"
     return Panel(
-        "Groups behind",
-        "Age of the oldest record that a group hasn't consumed. Only groups with a ConsumerGroup object are shown.",
-        (PanelQuery(query, "{{group}}"),),
-        Visualization.BARS,
+        title="Groups behind",
+        description="Age of the oldest record that a group hasn't consumed. Only groups with a ConsumerGroup object "
+        "are shown.",
+        queries=(PanelQuery(query, "{{group}}"),),
+        show=Visualization.BARS,
         unit="s",
         colors=SECONDS_BEHIND,
         none="No groups found",

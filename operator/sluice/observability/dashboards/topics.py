@@ -33,12 +33,23 @@ _TOPICS: Final = f'{OF_CLUSTER},topic=~"$topic",topic!=""'
 
 
 def _by_topic(title: str, description: str, query: str, unit: str) -> Panel:
-    return Panel(title, description, (PanelQuery(f"topk(10, {query})", "{{topic}}"),), unit=unit, none="Nothing yet")
+    return Panel(
+        title=title,
+        description=description,
+        queries=(PanelQuery(f"topk(10, {query})", "{{topic}}"),),
+        unit=unit,
+        none="Nothing yet",
+    )
 
 
 def _budget(title: str, description: str, query: str, unit: str) -> Panel:
     return Panel(
-        title, description, (PanelQuery(query, "{{group}}"),), unit=unit, none="No group has a targetPercent", width=12
+        title=title,
+        description=description,
+        queries=(PanelQuery(query, "{{group}}"),),
+        unit=unit,
+        none="No group has a targetPercent",
+        width=12,
     )
 
 
@@ -46,7 +57,9 @@ def _dead_letters(title: str, description: str, metric: str, unit: str) -> Panel
     # The series' topic is the dead-letter topic, which isn't among the consumed topics that a reader chooses.
     series = group_series(metric, ',group=~"$group"')
     query = PanelQuery(f"max by (group, topic) {series}", "{{group}}: {{topic}}")
-    return Panel(title, description, (query,), unit=unit, none="Nothing is measured", width=12)
+    return Panel(
+        title=title, description=description, queries=(query,), unit=unit, none="Nothing is measured", width=12
+    )
 
 
 def _traffic(title: str, description: str, metric: str, unit: str) -> Panel:
@@ -65,10 +78,12 @@ DASHBOARD: Final = Dashboard(
             (
                 lagging_groups_panel(8, _GROUPS),
                 Panel(
-                    "Partitions with the largest lag",
-                    "Records between a group's committed offset and the end of the partition.",
-                    (PanelQuery(f"sort_desc(topk(20, max by (group, topic, partition) {_RECORDS} > 0))", "records"),),
-                    Visualization.TABLE,
+                    title="Partitions with the largest lag",
+                    description="Records between a group's committed offset and the end of the partition.",
+                    queries=(
+                        PanelQuery(f"sort_desc(topk(20, max by (group, topic, partition) {_RECORDS} > 0))", "records"),
+                    ),
+                    show=Visualization.TABLE,
                     none="No partition has lag",
                     height=7,
                 ),
@@ -80,19 +95,19 @@ DASHBOARD: Final = Dashboard(
             "Groups",
             (
                 Panel(
-                    "Lag in time",
-                    "Age of the oldest record that the group hasn't consumed. A gap in the line means that the age "
-                    "is unknown.",
-                    (PanelQuery(f"max by (group, topic) {_SECONDS}", "{{group}}: {{topic}}"),),
+                    title="Lag in time",
+                    description="Age of the oldest record that the group hasn't consumed. A gap in the line means "
+                    "that the age is unknown.",
+                    queries=(PanelQuery(f"max by (group, topic) {_SECONDS}", "{{group}}: {{topic}}"),),
                     unit="s",
                     colors=SECONDS_BEHIND,
                     width=12,
                 ),
                 Panel(
-                    "Lag in records",
-                    "Records that the group hasn't consumed yet. If this number keeps growing, the group needs more "
-                    "consumers, or faster ones.",
-                    (PanelQuery(f"sum by (group, topic) {_RECORDS}", "{{group}}: {{topic}}"),),
+                    title="Lag in records",
+                    description="Records that the group hasn't consumed yet. If this number keeps growing, the group "
+                    "needs more consumers, or faster ones.",
+                    queries=(PanelQuery(f"sum by (group, topic) {_RECORDS}", "{{group}}: {{topic}}"),),
                     width=12,
                 ),
                 _budget(

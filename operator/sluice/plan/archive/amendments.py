@@ -60,7 +60,7 @@ class LockedCommits(NamedTuple):
     until_ms: int
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ArchiveExpiry:
     """Commits before ``first_commit`` have expired. The topic ids in ``kept`` begin at another commit.
 
@@ -114,7 +114,7 @@ class Amendments:
     timelines: tuple[NewTimeline, ...] = ()
     erased: tuple[ErasedKey, ...] = ()
     replaced: tuple[ReplacedKey, ...] = ()
-    expiry: ArchiveExpiry = ArchiveExpiry(1)
+    expiry: ArchiveExpiry = ArchiveExpiry(first_commit=1)
 
     @cached_property
     def replaced_by_day(self) -> Mapping[tuple[str, str], Sequence[ReplacedKey]]:

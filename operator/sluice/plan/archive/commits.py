@@ -134,7 +134,7 @@ class TopicHistory(NamedTuple):
     follows_base: bool = False
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TopicAtPoint:
     """A topic at a restore point: its own settings, and by partition number its first offset and high watermark.
 
@@ -163,7 +163,7 @@ class PointTail:
     streams_metadata: GroupMetadata | None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RestorePoint:
     """The state of Kafka at ``time_ms``. It is committed only once the archive has all offsets below its topics' ends.
 
@@ -201,7 +201,7 @@ class RestorePoint:
         return min(self.held_back.values(), default=self.time_ms)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ArchiveCommit:
     """One link of the archive's only chain. Numbers begin at 1, and have no gaps.
 

@@ -15,7 +15,7 @@ _MOST_REPAIRS: Final = 5000
 """The writer's Secret has room for so many. The others follow when these are done."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PartitionDamage:
     """The offsets of a partition that have a ``damaged`` copy.
 

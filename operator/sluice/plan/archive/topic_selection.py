@@ -37,7 +37,7 @@ class PreviousSelection(NamedTuple):
 _NO_PREVIOUS_SELECTION: Final = PreviousSelection()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ArchiveSelection:
     """The ``names`` of the topics to archive by their ids, and by name the reason for each that is ``left_out``.
 

@@ -44,7 +44,7 @@ class SlowingBenefit(Enum):
     USEFUL = "useful"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PressureState:
     """The state of a group's causes for backpressure. A cause that isn't watched is False, an unmeasurable one None.
 
@@ -77,7 +77,7 @@ class PressureState:
         return self.cause is None and None in (self.behind, self.disk_low)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ProducingUser:
     """A User in a group's ``spec.backpressure.users``, with its measured write rate and its quota.
 
@@ -281,14 +281,14 @@ class LagTrend:
         # The partitions haven't all been measured twice yet, so the benefit of slowing is unknown.
         if growing is None:
             self._useful_since = None
-            return PressureState(behind)
+            return PressureState(behind=behind)
         at_commits = self._progress.lags_at_commits(growing)
         relief = _assess_benefit(objective, at_commits, lags)
         if relief is not SlowingBenefit.USEFUL:
             self._useful_since = None
         elif self._useful_since is None:
             self._useful_since = now
-        state = PressureState(behind, relief=relief, near=_is_near(objective, at_commits))
+        state = PressureState(behind=behind, relief=relief, near=_is_near(objective, at_commits))
         return self._add_pace(state, group, lags, writes, waiting_time(group.spec.backpressure), now)
 
     def _add_pace(

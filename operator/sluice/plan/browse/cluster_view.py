@@ -29,7 +29,7 @@ _DRAIN_STATES: Final = {
 }
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class NodeSummary(JsonView):
     """A node. ``disk`` is as the operator last recorded it, which it does when the disk's room or size changes.
 
@@ -54,7 +54,7 @@ class CertificateEnd(JsonView):
     renew_at: datetime | None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClusterSummary(JsonView):
     """A cluster. An external one has no nodes or certificates of which Sluice knows.
 

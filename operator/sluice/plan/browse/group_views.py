@@ -59,7 +59,7 @@ class PassedLetters(JsonView):
         return OffsetRanges.of(self.ranges)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class GroupRow(JsonView):
     """A group. ``name`` is its id in Kafka, and its ``state`` is ``Dead`` if Kafka has no such group."""
 
@@ -83,7 +83,7 @@ class GroupListing(SourcedView):
     groups: tuple[GroupRow, ...]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class GroupDetails(SourcedView):
     """A group with its members and partitions, in the forms of a ConsumerGroup's status."""
 
@@ -104,7 +104,7 @@ class GroupDetails(SourcedView):
         return fields
 
 
-@dataclass
+@dataclass(kw_only=True)
 class GroupAnswers:
     """Kafka's answers about some groups. Each lacks what Kafka didn't tell.
 
@@ -264,11 +264,24 @@ def detail_group(name: str, body: Body | None, facts: GroupAnswers, now: datetim
     """Members and partitions of a group. If Kafka didn't tell them, it has the members that the operator recorded."""
     resource: ConsumerGroup | None = None if body is None else parse(body, to_act=False, to_stop=True)
     if (membership := facts.memberships.get(name)) is None:
-        return GroupDetails(name, resource.status.membership if resource else None, None, None, resource)
+        return GroupDetails(
+            group_id=name,
+            membership=resource.status.membership if resource else None,
+            lag_report=None,
+            waiting_letters=None,
+            resource=resource,
+        )
     topics, row = list_group_topics(name, body, facts), summarise_group(name, body, facts, now)
     lags = {at: lag for topic in topics for at, lag in _measure_topic(name, topic, facts, now).items()}
     report = lag_report("", now, lags, facts.committed.get(name, {}), facts.ends, membership.members)
     report = report.model_copy(update={"records": row.lag})  # None if a whole topic is hidden
     waiting = row.dead_letters.waiting if row.dead_letters else None
     passed = tuple(find_passed_letters(body, facts).values())
-    return GroupDetails(name, membership_status(membership, now), report, waiting, resource, passed)
+    return GroupDetails(
+        group_id=name,
+        membership=membership_status(membership, now),
+        lag_report=report,
+        waiting_letters=waiting,
+        resource=resource,
+        passed_letters=passed,
+    )

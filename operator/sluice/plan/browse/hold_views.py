@@ -14,7 +14,7 @@ from sluice.plan.hold.held_topics import held_topic_names, pending_hold_topics
 from sluice.plan.ownership import name_in_kafka
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class HoldSummary(JsonView):
     """A hold that keeps topics, or is about to.
 
@@ -59,7 +59,14 @@ def summarise_hold(body: Body) -> HoldSummary | None:
     elif not status_of(body).get("heldSince"):
         caveat = "not in effect yet"
     key = key_of(body)
-    return HoldSummary(key.namespace, key.name, _name_cluster(body), tuple(topics), body["spec"].get("until"), caveat)
+    return HoldSummary(
+        namespace=key.namespace,
+        name=key.name,
+        cluster=_name_cluster(body),
+        topics=tuple(topics),
+        until=body["spec"].get("until"),
+        caveat=caveat,
+    )
 
 
 def index_by_topic(holds: Iterable[HoldSummary]) -> dict[str, tuple[HoldSummary, ...]]:

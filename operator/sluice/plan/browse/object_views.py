@@ -65,7 +65,7 @@ class ObjectTrouble(JsonView):
         return f"{self.reason}: {self.message}" if self.message else self.reason
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ObjectSummary(JsonView):
     """An object of Sluice, with reason and message of its condition Ready. ``ready`` is None while that is unknown."""
 
@@ -93,4 +93,13 @@ def summarise_object(body: Body, now: datetime) -> ObjectSummary:
         ]
     ready = {"True": True, "False": False}.get(condition.get("status", ""))
     troubles = others if ready or is_standing_by(body) else [own, *others]
-    return ObjectSummary(*key_of(body), ready, own.reason, own.message, tuple(troubles))
+    key = key_of(body)
+    return ObjectSummary(
+        kind=key.kind,
+        namespace=key.namespace,
+        name=key.name,
+        ready=ready,
+        reason=own.reason,
+        message=own.message,
+        troubles=tuple(troubles),
+    )

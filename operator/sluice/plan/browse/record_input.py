@@ -93,7 +93,7 @@ class LineSplitter:
             raise InputLineError(self._count + 1, "it is longer than 32Mi: put each record into a line of its own")
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class InputFlags:
     """The meaning of lines. ``key``, ``headers`` and ``partition`` hold for every record.
 

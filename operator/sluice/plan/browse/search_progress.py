@@ -17,7 +17,7 @@ OTHER_SCHEMAS: Final = "a replay may have access to schemas that this command do
 ALL_CAUSES: Final = "All"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SearchProgress:
     """Totals since a search began.
 

@@ -14,7 +14,7 @@ class PartitionSpan(NamedTuple):
     end: int
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ResolvedRange:
     """A range as a replay's plan would freeze it. Of its ``spans``, records in ``[from_ms, to_ms)`` count.
 

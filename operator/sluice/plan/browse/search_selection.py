@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from sluice.cel.regex import compile_regex
@@ -20,7 +20,7 @@ _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 """The characters that Python puts in an argument for bytes that aren't UTF-8."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SearchSelection:
     """Conditions as people type them; a record has to meet all. ``headers`` are ``NAME`` or ``NAME=VALUE``.
 
@@ -34,7 +34,6 @@ class SearchSelection:
     key_share: str | None = None
     headers: Sequence[str] = ()
     exclude_replayed: bool = False
-    _: KW_ONLY
     where: str | None = None
     text: str | None = None
     hex: bool = False

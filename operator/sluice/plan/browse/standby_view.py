@@ -17,7 +17,7 @@ STALE_AFTER: Final = timedelta(minutes=3)
 """A working operator writes a standby's status several times within this time."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class StandbySummary(JsonView):
     """A standby, or a promoted one.
 
@@ -62,8 +62,10 @@ def summarise_standby(restore: RestoreStatus | None, now: datetime) -> StandbySu
     standby = restore.standby
     if standby.state is StandbyState.PROMOTED:
         previous = standby.previous_primary.state if standby.previous_primary else PreviousPrimaryState.MAY_BE_OPEN
-        return StandbySummary(standby.state, previous_primary=previous)
-    summary = StandbySummary(standby.state, lost_on_primary=standby.lost_on_primary or (), warnings=restore.warnings)
+        return StandbySummary(state=standby.state, previous_primary=previous)
+    summary = StandbySummary(
+        state=standby.state, lost_on_primary=standby.lost_on_primary or (), warnings=restore.warnings
+    )
     if standby.complete_until is None or standby.delay_seconds is None:
         return summary
     complete_until = datetime.fromisoformat(standby.complete_until)

@@ -60,7 +60,7 @@ class PartitionCurve:
 Curves = Mapping[int, PartitionCurve]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TimelineMark:
     """A group, snapshot or replay on a timeline. It has no times if it is ``outside`` of the range that is shown."""
 
@@ -85,7 +85,7 @@ class TimelineMark:
         return mark
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TopicTimeline:
     """The offsets of a topic between ``edges``, of which there is one more than ``counts``, or none without records.
 

@@ -31,8 +31,15 @@ class MarkPlacer:
         """A mark from the earliest to the latest of ``times``, cut to the range that is shown."""
         first, last, start, end = min(times), max(times), self.edges[0], self.edges[-1]
         if last < start or first >= end:
-            return TimelineMark(kind, name, detail, None, None, "before" if last < start else "after")
-        return TimelineMark(kind, name, detail, max(first, start), min(last, end - 1))
+            return TimelineMark(
+                kind=kind,
+                name=name,
+                detail=detail,
+                start_ms=None,
+                end_ms=None,
+                outside="before" if last < start else "after",
+            )
+        return TimelineMark(kind=kind, name=name, detail=detail, start_ms=max(first, start), end_ms=min(last, end - 1))
 
     def mark_positions(self, kind: MarkKind, name: str, positions: Mapping[int, int]) -> Iterator[TimelineMark]:
         """Yield a mark that spans the times of the next records of a group or a snapshot.

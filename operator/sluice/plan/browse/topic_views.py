@@ -17,7 +17,7 @@ from sluice.plan.kafka_types import AclBinding, TopicDescription, TopicPartition
 from sluice.plan.user.acl_coverage import acl_covers
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PartitionRow(JsonView):
     """A partition. ``end`` is the offset after its last record, and ``bytes`` the size of the leader's log."""
 
@@ -30,7 +30,7 @@ class PartitionRow(JsonView):
     bytes: int | None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TopicRow(JsonView):
     """A topic, by its name in Kafka.
 
@@ -91,7 +91,7 @@ class TopicAccess(JsonView):
     write: tuple[str, ...]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TopicDetails(SourcedView):
     """All about one topic. A part is None if Kafka didn't tell it."""
 
@@ -113,7 +113,17 @@ def list_partition_rows(
     for part in topic.partitions:
         start, end = ends.get(TopicPartition(topic.name, part.id), (None, None))
         size = sizes.get((topic.name, part.id, part.leader))
-        rows.append(PartitionRow(part.id, part.leader, part.replicas, part.isr, start, end, size))
+        rows.append(
+            PartitionRow(
+                partition=part.id,
+                leader=part.leader,
+                replicas=part.replicas,
+                in_sync=part.isr,
+                start=start,
+                end=end,
+                bytes=size,
+            )
+        )
     return tuple(rows)
 
 
@@ -124,18 +134,23 @@ def summarise_topic(
     owner = None if body is None else summarise_object(body, now)
     internal = name.startswith(tuple(RESERVED_TOPICS))
     if parts is None and missing:
-        return TopicRow(name, owner, internal, in_kafka=False, partitions=None, replicas=None)
+        return TopicRow(name=name, object=owner, internal=internal, in_kafka=False, partitions=None, replicas=None)
     if parts is None:
         status = status_of(body or {})
         return TopicRow(
-            name, owner, internal, in_kafka=None, partitions=status.get("partitions"), replicas=status.get("replicas")
+            name=name,
+            object=owner,
+            internal=internal,
+            in_kafka=None,
+            partitions=status.get("partitions"),
+            replicas=status.get("replicas"),
         )
     counts = [part.end - part.start for part in parts if part.start is not None and part.end is not None]
     sizes = [part.bytes for part in parts if part.bytes is not None]
     return TopicRow(
-        name,
-        owner,
-        internal,
+        name=name,
+        object=owner,
+        internal=internal,
         in_kafka=True,
         partitions=len(parts),
         replicas=max((len(part.replicas) for part in parts), default=None),

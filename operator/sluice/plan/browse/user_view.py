@@ -15,7 +15,7 @@ from sluice.plan.browse.object_views import JsonView, ObjectSummary, summarise_o
 from sluice.plan.user.acl_and_quota_changes import principal, user_name
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class UserDetails(JsonView):
     """A User. ``quotas`` are its own; while groups slow it, it may only write ``slowed_bytes_per_second``."""
 
@@ -43,17 +43,17 @@ def detail_user(body: Body, now: datetime) -> UserDetails:
     user: User = parse(body, to_act=False)
     spec, status, cluster = user.spec, user.status, cluster_key(user.spec.cluster_ref, user.namespace)
     return UserDetails(
-        summarise_object(body, now),
-        f"{cluster.namespace}/{cluster.name}",
-        principal(user_name(user)),
-        spec.authentication.value,
-        status.secret_name,
-        status.certificate_not_after,
-        status.login,
-        tuple(status.former_logins),
-        status.tokens,
-        tuple(status.restarts),
-        tuple(spec.acls),
-        spec.quotas or Quotas(),
-        None if status.slowed is None else status.slowed.bytes_per_second,
+        object=summarise_object(body, now),
+        cluster=f"{cluster.namespace}/{cluster.name}",
+        principal=principal(user_name(user)),
+        authentication=spec.authentication.value,
+        secret_name=status.secret_name,
+        certificate_expires=status.certificate_not_after,
+        login=status.login,
+        former_logins=tuple(status.former_logins),
+        tokens=status.tokens,
+        workloads=tuple(status.restarts),
+        acls=tuple(spec.acls),
+        quotas=spec.quotas or Quotas(),
+        slowed_bytes_per_second=None if status.slowed is None else status.slowed.bytes_per_second,
     )

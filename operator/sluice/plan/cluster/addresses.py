@@ -46,7 +46,7 @@ class ServiceAddress:
     host: str | None = None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Addresses:
     """Addresses at which clients reach the brokers.
 
@@ -104,7 +104,13 @@ class _AddressCollector:
     def build(self) -> Addresses:
         """The addresses of the listeners that have been added."""
         hosts = {broker: frozenset(hosts) for broker, hosts in self._hosts.items()}
-        return Addresses(self._advertised, self._bootstrap, hosts, self._missing, frozenset(self._incomplete))
+        return Addresses(
+            advertised=self._advertised,
+            bootstrap=self._bootstrap,
+            hosts=hosts,
+            missing=self._missing,
+            incomplete=frozenset(self._incomplete),
+        )
 
     def add_internal(self, listener: Listener, namespace: str) -> None:
         """Add a listener that clients reach by the DNS names of its Services."""

@@ -118,7 +118,7 @@ _SET_AT_ONCE: Final = DYNAMIC_KEYS - thread_counts.KAFKA_DEFAULTS.keys()
 """Dynamic keys that take any valid value in one request. `thread_counts` plans the others."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Endpoint:
     """One listener of a node: where it binds, what it advertises, which clients it accepts.
 
@@ -162,7 +162,7 @@ class NodeLayout:
     listeners_folder: str = LISTENERS_FOLDER
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClusterConfig:
     """Configuration that all nodes have in common.
 
@@ -188,22 +188,30 @@ def endpoints(node: Node, listeners: Sequence[Listener], advertised: Mapping[str
     node_endpoints = []
     if node.is_broker:
         node_endpoints.append(
-            Endpoint(names.REPLICATION_LISTENER, names.REPLICATION_PORT, f"{node.host}:{names.REPLICATION_PORT}")
+            Endpoint(
+                name=names.REPLICATION_LISTENER,
+                port=names.REPLICATION_PORT,
+                advertised=f"{node.host}:{names.REPLICATION_PORT}",
+            )
         )
         node_endpoints += [
             Endpoint(
-                listener.name.upper(),
-                listener.port,
-                advertised[listener.name],
-                listener.authentication,
-                "clients-ca.pem" if listener.authentication is AuthenticationType.TLS else None,
-                listener.uses_tls,
+                name=listener.name.upper(),
+                port=listener.port,
+                advertised=advertised[listener.name],
+                authentication=listener.authentication,
+                truststore="clients-ca.pem" if listener.authentication is AuthenticationType.TLS else None,
+                tls=listener.uses_tls,
             )
             for listener in listeners
         ]
     if node.is_controller:
         node_endpoints.append(
-            Endpoint(names.CONTROLLER_LISTENER, names.CONTROLLER_PORT, f"{node.host}:{names.CONTROLLER_PORT}")
+            Endpoint(
+                name=names.CONTROLLER_LISTENER,
+                port=names.CONTROLLER_PORT,
+                advertised=f"{node.host}:{names.CONTROLLER_PORT}",
+            )
         )
     return node_endpoints
 
@@ -366,9 +374,9 @@ def server_properties(
     # A broker is a client of the controllers, so it needs TLS settings for their listener without binding it.
     secured_endpoints = list(node_endpoints)
     if not node.is_controller:
-        secured_endpoints.append(Endpoint(names.CONTROLLER_LISTENER, 0, ""))
+        secured_endpoints.append(Endpoint(name=names.CONTROLLER_LISTENER, port=0, advertised=""))
     if not node.is_broker:
-        secured_endpoints.append(Endpoint(names.REPLICATION_LISTENER, 0, ""))
+        secured_endpoints.append(Endpoint(name=names.REPLICATION_LISTENER, port=0, advertised=""))
     settings = {
         "node.id": str(node.id),
         "log.dirs": layout.data_folder,

@@ -92,7 +92,7 @@ def _add_voter(to_add: Mapping[int, str], quorum: QuorumDescription) -> AddVoter
     return VoterWait(f"{', '.join(late_names)} will be added to the quorum's voters as soon as {them} caught up")
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class LeavingControllers:
     """The state that decides when to remove controllers that the spec no longer has.
 

@@ -94,7 +94,7 @@ def plan_nodes(
         if pool_name not in by_name or node_id in stopped:
             leftover.append(LeftoverNode(node_id, names.node(cluster, pool_name, node_id), pool_name))
             continue
-        nodes[node_id] = Node(cluster, namespace, by_name[pool_name], node_id)
+        nodes[node_id] = Node(cluster=cluster, namespace=namespace, pool=by_name[pool_name], id=node_id)
         leaving.add(node_id)
     return NodesToRun([nodes[node_id] for node_id in sorted(nodes)], frozenset(leaving), leftover)
 

@@ -31,7 +31,7 @@ class IdentityError(Exception):
     """The identity can't be read or doesn't fit the volumes; its text says what to do."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClusterIdentity:
     """The recorded identity of a cluster.
 
@@ -79,7 +79,9 @@ def make_identity(
     Args:
         random_id: gives a random UUID in Kafka's notation at each call.
     """
-    empty = ClusterIdentity("", {}, {}, "", version, version)
+    empty = ClusterIdentity(
+        cluster_id="", pools={}, directories={}, initial_controllers="", format_version=version, version=version
+    )
     return dataclasses.replace(
         with_first_controllers(empty, cluster, namespace, pools, version, random_id), cluster_id=random_id()
     )
@@ -234,7 +236,11 @@ def assign_first_ids(known: Mapping[str, int], pools: Iterable[NodePool]) -> dic
 
 def nodes_of(cluster: str, namespace: str, pools: Sequence[NodePool], firsts: Mapping[str, int]) -> list[Node]:
     """Every node that the pools ask for."""
-    return [Node(cluster, namespace, pool, id_) for pool in pools for id_ in pool.node_ids(firsts[pool.name])]
+    return [
+        Node(cluster=cluster, namespace=namespace, pool=pool, id=id_)
+        for pool in pools
+        for id_ in pool.node_ids(firsts[pool.name])
+    ]
 
 
 def namespace_of(identity: ClusterIdentity) -> str | None:

@@ -23,7 +23,7 @@ class NodeHealth(Enum):
     """It won't become ready without help: it keeps crashing, can't be scheduled, or its image can't be pulled."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class NodeState:
     """The observed state of one node. ``why_stale``: the reason to restart it; None if it matches the spec."""
 
@@ -99,7 +99,7 @@ class NodeState:
         return self.health is NodeHealth.STUCK or self.idle or self.certificate_expired or self.pod_blocked
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PartitionState:
     """A partition's replicas, ISR and min ISR, for deciding whether a broker may restart.
 

@@ -65,7 +65,7 @@ _NAMED: Final = 5
 _MAKE_ROOM: Final = "Raise storage.growTo, add brokers, or shorten the retention of topics"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class GrowingVolume:
     """The observed volume of a node whose pool has ``growTo``.
 
@@ -103,7 +103,7 @@ class GrowingVolume:
         return max(quantity_bytes(self.requested), quantity_bytes(capacity))
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class GrowthPlan:
     """The decision on one volume.
 

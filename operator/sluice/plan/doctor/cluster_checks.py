@@ -49,7 +49,7 @@ _OPERATORS: Final = "kubectl get deployments -A -l app.kubernetes.io/name=sluice
 _ROLES: Final = ("controller", "broker")
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class OperatorFacts:
     """One release of the operator. ``watches``: namespaces, all if empty. ``configuration``: its webhooks' name."""
 
@@ -80,7 +80,7 @@ class UnwritableCounts:
     below_min_isr: int = 0
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClusterFacts:
     """Observed state of one cluster and its surroundings.
 
@@ -140,7 +140,12 @@ def _diagnose_resource(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFin
         blocks = f"everything that refers to it: {format_count(len(facts.objects), 'object')}"
         then = "kubectl get messagingclusters.sluice.dev -A"
         yield DoctorFinding(
-            Severity.CRITICAL, facts.key, "NotFound", "this MessagingCluster doesn't exist", blocks, then
+            severity=Severity.CRITICAL,
+            about=facts.key,
+            reason="NotFound",
+            what="this MessagingCluster doesn't exist",
+            blocks=blocks,
+            next=then,
         )
 
 
@@ -151,7 +156,14 @@ def point_to_namesake(findings: Sequence[DoctorFinding], key: Key, namesake: Key
         f"namespace {key.namespace} has no MessagingCluster {key.name}. The objects in this namespace use the "
         f"MessagingCluster {there}"
     )
-    hint = DoctorFinding(Severity.WARNING, key, "NotFound", what, "this diagnosis", f"kubectl sluice doctor {there}")
+    hint = DoctorFinding(
+        severity=Severity.WARNING,
+        about=key,
+        reason="NotFound",
+        what=what,
+        blocks="this diagnosis",
+        next=f"kubectl sluice doctor {there}",
+    )
     return sort_findings(hint if (old.about, old.reason) == (key, "NotFound") else old for old in findings)
 
 
@@ -166,7 +178,14 @@ def _diagnose_partitions(facts: ClusterFacts) -> Iterator[DoctorFinding]:
         what = f"some partitions can't accept writes with acks=all: {', '.join(symptoms)}"
         blocks = "producers and replays that write to these partitions, and restarts of Kafka nodes"
         then = f"kubectl -n {facts.key.namespace} get pods -l {labels.CLUSTER}={facts.key.name} -o wide"
-        yield DoctorFinding(Severity.CRITICAL, facts.key, "PartitionsUnavailable", what, blocks, then)
+        yield DoctorFinding(
+            severity=Severity.CRITICAL,
+            about=facts.key,
+            reason="PartitionsUnavailable",
+            what=what,
+            blocks=blocks,
+            next=then,
+        )
 
 
 def _diagnose_pods(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFinding]:
@@ -217,7 +236,9 @@ def _diagnose_operators(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFi
             else "this Kubernetes cluster has no Deployment of the Sluice operator"
         )
         blocks = "all spec changes, certificate renewals and automatic recovery; Kafka itself keeps running"
-        yield DoctorFinding(Severity.CRITICAL, about, reason, what, blocks, _OPERATORS)
+        yield DoctorFinding(
+            severity=Severity.CRITICAL, about=about, reason=reason, what=what, blocks=blocks, next=_OPERATORS
+        )
     for release in watching:
         yield from _diagnose_release(release, facts.hidden, now)
 
@@ -247,7 +268,13 @@ def _diagnose_refused_pods(deployment: Body) -> Iterator[DoctorFinding]:
             describe = f"kubectl -n {key.namespace} describe deployment {key.name}"
             since = parse_time(condition.get("lastTransitionTime"))
             yield DoctorFinding(
-                Severity.ERROR, key, "PodRefused", what, "the creation of new operator pods", describe, since
+                severity=Severity.ERROR,
+                about=key,
+                reason="PodRefused",
+                what=what,
+                blocks="the creation of new operator pods",
+                next=describe,
+                since=since,
             )
 
 
@@ -261,7 +288,9 @@ def _diagnose_ready_replicas(deployment: Body, show_logs: str) -> Iterator[Docto
     else:
         what = "none of the operator's pods is ready"
         command = show_logs
-    yield DoctorFinding(Severity.CRITICAL, key, "NoReplica", what, _WORK_OF_OPERATOR, command)
+    yield DoctorFinding(
+        severity=Severity.CRITICAL, about=key, reason="NoReplica", what=what, blocks=_WORK_OF_OPERATOR, next=command
+    )
 
 
 def _diagnose_lease(operator: OperatorFacts, show_logs: str, now: datetime) -> Iterator[DoctorFinding]:
@@ -271,10 +300,25 @@ def _diagnose_lease(operator: OperatorFacts, show_logs: str, now: datetime) -> I
     longest_silence = timedelta(seconds=_LEASES * (lease.get("leaseDurationSeconds") or 15))
     if not lease.get("holderIdentity") or renewed is None:
         what = "no replica of the operator is the leader"
-        yield DoctorFinding(Severity.CRITICAL, key, "NoLeader", what, _WORK_OF_OPERATOR, show_logs)
+        yield DoctorFinding(
+            severity=Severity.CRITICAL,
+            about=key,
+            reason="NoLeader",
+            what=what,
+            blocks=_WORK_OF_OPERATOR,
+            next=show_logs,
+        )
     elif now - renewed > longest_silence:
         what = f"{lease['holderIdentity']} was the leader, but stopped renewing its Lease"
-        yield DoctorFinding(Severity.CRITICAL, key, "NoLeader", what, _WORK_OF_OPERATOR, show_logs, renewed)
+        yield DoctorFinding(
+            severity=Severity.CRITICAL,
+            about=key,
+            reason="NoLeader",
+            what=what,
+            blocks=_WORK_OF_OPERATOR,
+            next=show_logs,
+            since=renewed,
+        )
 
 
 def _diagnose_webhooks(operator: OperatorFacts, then: str) -> Iterator[DoctorFinding]:
@@ -293,16 +337,18 @@ def _diagnose_webhooks(operator: OperatorFacts, then: str) -> Iterator[DoctorFin
             release = labels_of(operator.deployment).get(labels.INSTANCE, key.name)
             show_release = f"helm -n {key.namespace} status {release}"
             yield DoctorFinding(
-                Severity.ERROR,
-                about,
-                "NoWebhook",
-                "the webhook configuration is missing, so objects are accepted without validation",
-                blocks,
-                show_release,
+                severity=Severity.ERROR,
+                about=about,
+                reason="NoWebhook",
+                what="the webhook configuration is missing, so objects are accepted without validation",
+                blocks=blocks,
+                next=show_release,
             )
         elif not all((hook.get("clientConfig") or {}).get("caBundle") for hook in body.get("webhooks") or ()):
             what = "its caBundle is empty, so the API server can't trust the operator yet"
-            yield DoctorFinding(Severity.ERROR, about, "NoAuthority", what, blocks, then)
+            yield DoctorFinding(
+                severity=Severity.ERROR, about=about, reason="NoAuthority", what=what, blocks=blocks, next=then
+            )
 
 
 def _diagnose_certificates(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFinding]:
@@ -322,7 +368,15 @@ def _diagnose_certificates(facts: ClusterFacts, now: datetime) -> Iterator[Docto
             if ended
             else "nothing yet; once it has expired, connections that use this certificate"
         )
-        yield DoctorFinding(severity, cert.about, reason, what, blocks, cert.next, cert.not_after if ended else None)
+        yield DoctorFinding(
+            severity=severity,
+            about=cert.about,
+            reason=reason,
+            what=what,
+            blocks=blocks,
+            next=cert.next,
+            since=cert.not_after if ended else None,
+        )
 
 
 def _key(body: Body) -> Key:
@@ -349,7 +403,15 @@ def diagnose_majority_down(cluster: Mapping[str, Any]) -> Iterator[DoctorFinding
         blocks = "reads and writes, and every change that needs Kafka"
         command = f"kubectl -n {key.namespace} get pods -l {labels.CLUSTER}={key.name} -o wide"
         since = _last_down_time(down) or parse_time(ready.get("lastTransitionTime"))
-        yield DoctorFinding(Severity.CRITICAL, key, "MostNodesDown", what, blocks, command, since)
+        yield DoctorFinding(
+            severity=Severity.CRITICAL,
+            about=key,
+            reason="MostNodesDown",
+            what=what,
+            blocks=blocks,
+            next=command,
+            since=since,
+        )
         return
 
 
@@ -371,7 +433,7 @@ def diagnose_stopped(cluster: Mapping[str, Any], findings: Iterable[DoctorFindin
     )
     blocks = "reads and writes, and every change that needs Kafka"
     then = f"kubectl -n {key.namespace} annotate messagingclusters.sluice.dev {key.name} {PAUSED_ANNOTATION}-"
-    yield DoctorFinding(Severity.WARNING, key, "Stopped", what, blocks, then)
+    yield DoctorFinding(severity=Severity.WARNING, about=key, reason="Stopped", what=what, blocks=blocks, next=then)
     for finding in findings:
         if finding.about != key or finding.reason != Reason.PAUSED:
             follows = finding.reason in (Reason.CLUSTER_NOT_READY, Reason.KAFKA_UNREACHABLE)
@@ -383,7 +445,14 @@ def diagnose_conflicts(cluster: Mapping[str, Any]) -> Iterator[DoctorFinding]:
     key = key_of(cluster)
     for sentence in sorted(known_conflicts(cluster)):
         then = f"kubectl -n {key.namespace} edit messagingclusters.sluice.dev {key.name}"
-        yield DoctorFinding(Severity.WARNING, key, "ContradictorySettings", sentence, "nothing yet", then)
+        yield DoctorFinding(
+            severity=Severity.WARNING,
+            about=key,
+            reason="ContradictorySettings",
+            what=sentence,
+            blocks="nothing yet",
+            next=then,
+        )
 
 
 def diagnose_setting_names(cluster: Mapping[str, Any]) -> Iterator[DoctorFinding]:
@@ -392,9 +461,13 @@ def diagnose_setting_names(cluster: Mapping[str, Any]) -> Iterator[DoctorFinding
     then = f"kubectl -n {key.namespace} edit messagingclusters.sluice.dev {key.name}"
     blocks = "nothing, but the brokers run as if the setting weren't there"
     for sentence in find_misplaced_settings(spec_of(cluster).get("config") or {}).values():
-        yield DoctorFinding(Severity.NOTE, key, "IgnoredSetting", sentence, blocks, then)
+        yield DoctorFinding(
+            severity=Severity.NOTE, about=key, reason="IgnoredSetting", what=sentence, blocks=blocks, next=then
+        )
     for sentence in warn_of_unknown_settings(cluster):
-        yield DoctorFinding(Severity.NOTE, key, "UnknownSetting", sentence, "nothing", then)
+        yield DoctorFinding(
+            severity=Severity.NOTE, about=key, reason="UnknownSetting", what=sentence, blocks="nothing", next=then
+        )
 
 
 def _last_down_time(down: list[Mapping[str, Any]]) -> datetime | None:

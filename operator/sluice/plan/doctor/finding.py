@@ -34,7 +34,7 @@ class Severity(IntEnum):
         return self.name.lower()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class DoctorFinding:
     """One problem that ``sluice doctor`` reports about an object.
 

@@ -25,7 +25,21 @@ def diagnose_leftover_data(cluster: Body) -> Iterator[DoctorFinding]:
     for entry in status.stray_folders:
         if entry.folders:
             then = show + "'{.status.strayFolders}'"
-            yield DoctorFinding(Severity.WARNING, key, Reason.STRAY_FOLDERS.value, entry.message, blocks, then)
+            yield DoctorFinding(
+                severity=Severity.WARNING,
+                about=key,
+                reason=Reason.STRAY_FOLDERS.value,
+                what=entry.message,
+                blocks=blocks,
+                next=then,
+            )
     if unused := [name_unused_volume(one) for one in status.volumes if one.state is not BrokerVolumeState.IN_USE]:
         what = f"records may remain on volumes that no broker uses any longer: {join_some(unused)}"
-        yield DoctorFinding(Severity.NOTE, key, "UnusedVolumes", what, blocks, show + "'{.status.volumes}'")
+        yield DoctorFinding(
+            severity=Severity.NOTE,
+            about=key,
+            reason="UnusedVolumes",
+            what=what,
+            blocks=blocks,
+            next=show + "'{.status.volumes}'",
+        )

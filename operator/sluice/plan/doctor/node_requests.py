@@ -39,7 +39,9 @@ def _diagnose_drained_broker(key: Key, node: NodeStatus, requesters: Mapping[int
     blocks = "nothing, but the other brokers do its work"
     command = f"kubectl sluice node undrain {key.name} {node.id} -n {key.namespace}"
     # Unlike a pause, a drain suspends nothing that keeps the cluster working, so it mustn't fail a script.
-    return DoctorFinding(Severity.NOTE, key, "BrokerDrained", what, blocks, command)
+    return DoctorFinding(
+        severity=Severity.NOTE, about=key, reason="BrokerDrained", what=what, blocks=blocks, next=command
+    )
 
 
 def _diagnose_waiting_restart(key: Key, node: NodeStatus, restart: RequestedRestart, now: datetime) -> DoctorFinding:
@@ -50,4 +52,6 @@ def _diagnose_waiting_restart(key: Key, node: NodeStatus, restart: RequestedRest
         what += f": {restart.message}"
     blocks = "requests to restart other nodes. This node restarts as soon as that is safe, at any time of day"
     command = f"kubectl sluice node restart {key.name} {node.id} -n {key.namespace} --cancel"
-    return DoctorFinding(severity, key, "RestartWaiting", what, blocks, command, since)
+    return DoctorFinding(
+        severity=severity, about=key, reason="RestartWaiting", what=what, blocks=blocks, next=command, since=since
+    )

@@ -451,7 +451,15 @@ def _diagnose_condition(key: Key, condition: Body, now: datetime, ended: str | N
     if advice.transient and since is not None and now - since < LONG:
         severity = Severity.NOTE
     what = condition.get("message") or "its condition has no message"
-    yield DoctorFinding(severity, key, reason, what, advice.blocks, format_command(advice.next, key), since)
+    yield DoctorFinding(
+        severity=severity,
+        about=key,
+        reason=reason,
+        what=what,
+        blocks=advice.blocks,
+        next=format_command(advice.next, key),
+        since=since,
+    )
 
 
 def _choose_advice(kind: str, reason: str) -> Advice:
@@ -491,12 +499,12 @@ def _diagnose_pause(body: Body, key: Key) -> Iterator[DoctorFinding]:
     if is_paused(body):
         blocks = "every change to the object, and the renewal of its certificates"
         yield DoctorFinding(
-            Severity.WARNING,
-            key,
-            Reason.PAUSED.value,
-            f"the annotation {PAUSED_ANNOTATION} suspends its reconciliation",
-            blocks if key.kind != "ReplayJob" else "its workers: nothing is copied",
-            format_command(
+            severity=Severity.WARNING,
+            about=key,
+            reason=Reason.PAUSED.value,
+            what=f"the annotation {PAUSED_ANNOTATION} suspends its reconciliation",
+            blocks=blocks if key.kind != "ReplayJob" else "its workers: nothing is copied",
+            next=format_command(
                 f"kubectl -n {{namespace}} annotate {{plural}}.sluice.dev {{name}} {PAUSED_ANNOTATION}-", key
             ),
         )
@@ -517,7 +525,9 @@ def _diagnose_deletion(body: Body, key: Key, now: datetime) -> Iterator[DoctorFi
     what = f"its deletion hasn't finished; remaining finalizers: {', '.join(finalizers) or 'none'}{detail}"
     blocks = "deleting its namespace, and creating a new object with the same name"
     then = format_command("kubectl -n {namespace} get {plural}.sluice.dev {name} -o yaml", key)
-    yield DoctorFinding(Severity.ERROR, key, "DeletionHangs", what, blocks, then, since)
+    yield DoctorFinding(
+        severity=Severity.ERROR, about=key, reason="DeletionHangs", what=what, blocks=blocks, next=then, since=since
+    )
 
 
 def _diagnose_unprocessed(body: Body, key: Key, now: datetime) -> Iterator[DoctorFinding]:
@@ -525,7 +535,15 @@ def _diagnose_unprocessed(body: Body, key: Key, now: datetime) -> Iterator[Docto
     if since is not None and now - since >= SOON:
         what = "no operator has processed it yet"
         then = "kubectl get deployments -A -l app.kubernetes.io/name=sluice"
-        yield DoctorFinding(Severity.ERROR, key, "NotLookedAt", what, "everything in its spec", then, since)
+        yield DoctorFinding(
+            severity=Severity.ERROR,
+            about=key,
+            reason="NotLookedAt",
+            what=what,
+            blocks="everything in its spec",
+            next=then,
+            since=since,
+        )
 
 
 def _diagnose_generation(body: Body, key: Key, ready: Body, now: datetime) -> Iterator[DoctorFinding]:
@@ -545,7 +563,13 @@ def _diagnose_generation(body: Body, key: Key, ready: Body, now: datetime) -> It
         what = f"the operator has processed generation {observed} of its spec, but not yet {wanted}"
         then = "kubectl get deployments -A -l app.kubernetes.io/name=sluice"
         yield DoctorFinding(
-            Severity.WARNING, key, "Outdated", what, "the latest change to its spec", then, spec_changed_at
+            severity=Severity.WARNING,
+            about=key,
+            reason="Outdated",
+            what=what,
+            blocks="the latest change to its spec",
+            next=then,
+            since=spec_changed_at,
         )
 
 
@@ -562,7 +586,13 @@ def _diagnose_reassignment(
         since = parse_time((reconciling or {}).get("lastTransitionTime"))
         what, blocks = ready.get("message", ""), "nothing: clients aren't affected"
         yield DoctorFinding(
-            Severity.NOTE, key, Reason.REASSIGNING.value, what, blocks, format_command(_DESCRIBE, key), since
+            severity=Severity.NOTE,
+            about=key,
+            reason=Reason.REASSIGNING.value,
+            what=what,
+            blocks=blocks,
+            next=format_command(_DESCRIBE, key),
+            since=since,
         )
 
 
@@ -594,7 +624,9 @@ def _diagnose_filling_disk(body: Body, key: Key, disk: BrokerStorage, *, can_gro
         command = format_command(_DESCRIBE, key)
     what = warn_of_full_disk(disk, grow_to, has_pool=pool is not None)
     blocks = "nothing yet, but a broker stops when its disk is full"
-    return DoctorFinding(severity, key, Reason.DISK_FILLING.value, what, blocks, command)
+    return DoctorFinding(
+        severity=severity, about=key, reason=Reason.DISK_FILLING.value, what=what, blocks=blocks, next=command
+    )
 
 
 def _diagnose_connect_offsets(body: Body, key: Key) -> Iterator[DoctorFinding]:
@@ -607,7 +639,14 @@ def _diagnose_connect_offsets(body: Body, key: Key) -> Iterator[DoctorFinding]:
             f" so, set this in spec.topics: connectOffsets: {json.dumps([*listed, *unlisted])}"
         )
         blocks = "nothing yet, but source connectors may skip or repeat records after a restore or a failover"
-        yield DoctorFinding(Severity.NOTE, key, "ConnectOffsetsNotListed", what, blocks, format_command(_EDIT, key))
+        yield DoctorFinding(
+            severity=Severity.NOTE,
+            about=key,
+            reason="ConnectOffsetsNotListed",
+            what=what,
+            blocks=blocks,
+            next=format_command(_EDIT, key),
+        )
 
 
 def _diagnose_standby_choice(body: Body, key: Key) -> Iterator[DoctorFinding]:
@@ -617,7 +656,14 @@ def _diagnose_standby_choice(body: Body, key: Key) -> Iterator[DoctorFinding]:
     else:
         reason, blocks = "StandbysNotListed", "nothing, but a standby that you didn't choose can close this cluster"
     for warning in (body["status"].get("handover") or {}).get("warnings") or ():
-        yield DoctorFinding(Severity.WARNING, key, reason, warning, blocks, format_command(_EDIT, key))
+        yield DoctorFinding(
+            severity=Severity.WARNING,
+            about=key,
+            reason=reason,
+            what=warning,
+            blocks=blocks,
+            next=format_command(_EDIT, key),
+        )
 
 
 def _diagnose_standby(body: Body, key: Key) -> Iterator[DoctorFinding]:
@@ -625,11 +671,25 @@ def _diagnose_standby(body: Body, key: Key) -> Iterator[DoctorFinding]:
     standby, then = (body["status"].get("restore") or {}).get("standby") or {}, format_command(_STANDBY, key)
     if blockers := standby.get("switchoverBlockers"):
         what = join_sentences(blockers)
-        yield DoctorFinding(Severity.WARNING, key, "SwitchoverBlocked", what, "a switchover to this standby", then)
+        yield DoctorFinding(
+            severity=Severity.WARNING,
+            about=key,
+            reason="SwitchoverBlocked",
+            what=what,
+            blocks="a switchover to this standby",
+            next=then,
+        )
     previous = standby.get("previousPrimary") or {}
     if previous.get("state") == PreviousPrimaryState.MAY_BE_OPEN and "restoreFrom" in body["spec"]:
         blocks = "nothing, but records that clients write to the previous primary don't reach this cluster"
-        yield DoctorFinding(Severity.WARNING, key, "PreviousPrimaryMayBeOpen", previous["message"], blocks, then)
+        yield DoctorFinding(
+            severity=Severity.WARNING,
+            about=key,
+            reason="PreviousPrimaryMayBeOpen",
+            what=previous["message"],
+            blocks=blocks,
+            next=then,
+        )
 
 
 def _diagnose_postponed(body: Body, key: Key, ready: Body) -> Iterator[DoctorFinding]:
@@ -640,10 +700,14 @@ def _diagnose_postponed(body: Body, key: Key, ready: Body) -> Iterator[DoctorFin
         what = f"nodes are waiting for a restart ({', '.join(waiting)}): {ready.get('message', '')}"
         blocks = "the changes that a new release of Sluice makes to these nodes"
         then = format_command("kubectl sluice upgrade roll {name} -n {namespace}", key)
-        yield DoctorFinding(Severity.NOTE, key, "RestartPostponed", what, blocks, then)
+        yield DoctorFinding(
+            severity=Severity.NOTE, about=key, reason="RestartPostponed", what=what, blocks=blocks, next=then
+        )
     if left := status.get("features"):
         names = ", ".join(feature["name"] for feature in left)
         what = f"Kafka's feature levels haven't been raised since the last upgrade: {names}"
         blocks = "Kafka features that need these levels; until you raise them, you can still downgrade"
         then = format_command("kubectl sluice upgrade finalize {name} -n {namespace}", key)
-        yield DoctorFinding(Severity.NOTE, key, "NotFinalized", what, blocks, then)
+        yield DoctorFinding(
+            severity=Severity.NOTE, about=key, reason="NotFinalized", what=what, blocks=blocks, next=then
+        )

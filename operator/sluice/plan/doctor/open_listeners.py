@@ -37,11 +37,33 @@ def diagnose_open_listeners(cluster: Body, now: datetime) -> Iterator[DoctorFind
             severity = Severity.NOTE if is_meant_to_wait else Severity.WARNING
             what = f"listener {status.name} allows nothing: {status.closed}"
             then = f"kubectl -n {key.namespace} describe users.sluice.dev {status.user}"
-            yield DoctorFinding(severity, key, "OpenListenerClosed", what, "all clients of this listener", then)
+            yield DoctorFinding(
+                severity=severity,
+                about=key,
+                reason="OpenListenerClosed",
+                what=what,
+                blocks="all clients of this listener",
+                next=then,
+            )
         what = f"listener {status.name} has no authentication: {describe_listener_use(status, now)}"
         blocks = f"nothing, but every client that can reach the listener acts as User {status.user}"
         if is_unused_for_a_week(status, now):
             then = f"kubectl -n {key.namespace} edit messagingclusters.sluice.dev {key.name}"
-            yield DoctorFinding(Severity.NOTE, key, "OpenListenerUnused", what, blocks, then, status.unused_since)
+            yield DoctorFinding(
+                severity=Severity.NOTE,
+                about=key,
+                reason="OpenListenerUnused",
+                what=what,
+                blocks=blocks,
+                next=then,
+                since=status.unused_since,
+            )
         else:
-            yield DoctorFinding(Severity.NOTE, key, "OpenListener", what, blocks, "kubectl get pods -A -o wide")
+            yield DoctorFinding(
+                severity=Severity.NOTE,
+                about=key,
+                reason="OpenListener",
+                what=what,
+                blocks=blocks,
+                next="kubectl get pods -A -o wide",
+            )

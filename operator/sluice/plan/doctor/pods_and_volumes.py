@@ -39,7 +39,15 @@ def diagnose_pod(pod: Body, blocks: str, now: datetime) -> Iterator[DoctorFindin
         if now - deadline >= _STARTS:
             node = spec_of(pod).get("nodeName") or "its node"
             what = f"its deletion is overdue; {node} may be unreachable"
-            yield DoctorFinding(Severity.ERROR, key, "Terminating", what, blocks, _describe(key), deadline)
+            yield DoctorFinding(
+                severity=Severity.ERROR,
+                about=key,
+                reason="Terminating",
+                what=what,
+                blocks=blocks,
+                next=_describe(key),
+                since=deadline,
+            )
         return
     scheduled = _find_condition(pod, "PodScheduled")
     if _find_condition(pod, "Ready").get("status") == "True":
@@ -47,7 +55,15 @@ def diagnose_pod(pod: Body, blocks: str, now: datetime) -> Iterator[DoctorFindin
     elif scheduled.get("status") == "False":
         what = f"it can't be scheduled: {scheduled.get('message') or scheduled.get('reason') or 'no reason is given'}"
         since = parse_time(scheduled.get("lastTransitionTime")) or _find_unready_time(pod)
-        yield DoctorFinding(Severity.ERROR, key, "Unschedulable", what, blocks, _describe(key), since)
+        yield DoctorFinding(
+            severity=Severity.ERROR,
+            about=key,
+            reason="Unschedulable",
+            what=what,
+            blocks=blocks,
+            next=_describe(key),
+            since=since,
+        )
     else:
         yield from _diagnose_unready_pod(key, pod, blocks, now)
 
@@ -64,14 +80,44 @@ def _diagnose_unready_pod(key: Key, pod: Body, blocks: str, now: datetime) -> li
     since = _find_unready_time(pod)
     if status.get("phase") == "Failed":
         what = status.get("message") or status.get("reason") or "it has failed, and no reason is given"
-        return [DoctorFinding(Severity.ERROR, key, "Failed", what, blocks, _describe(key), since)]
+        return [
+            DoctorFinding(
+                severity=Severity.ERROR,
+                about=key,
+                reason="Failed",
+                what=what,
+                blocks=blocks,
+                next=_describe(key),
+                since=since,
+            )
+        ]
     if crashes := list(_diagnose_restarts(key, containers, blocks, now)):
         return crashes
     is_late = since is None or now - since >= _STARTS
     severity = Severity.ERROR if is_late else Severity.NOTE
     if containers:
-        return [DoctorFinding(severity, key, "NotReady", "its containers aren't ready", blocks, _logs(key), since)]
-    return [DoctorFinding(severity, key, "NotReady", "its containers aren't started", blocks, _describe(key), since)]
+        return [
+            DoctorFinding(
+                severity=severity,
+                about=key,
+                reason="NotReady",
+                what="its containers aren't ready",
+                blocks=blocks,
+                next=_logs(key),
+                since=since,
+            )
+        ]
+    return [
+        DoctorFinding(
+            severity=severity,
+            about=key,
+            reason="NotReady",
+            what="its containers aren't started",
+            blocks=blocks,
+            next=_describe(key),
+            since=since,
+        )
+    ]
 
 
 def _find_condition(body: Body, type_: str) -> Body:
@@ -109,7 +155,14 @@ def diagnose_missing_pod(
             " Events for the reason"
         )
         then = f"kubectl -n {namespace} describe statefulset {stateful_set}"
-        yield DoctorFinding(Severity.NOTE if new else Severity.ERROR, key, "NoPod", what, blocks, then)
+        yield DoctorFinding(
+            severity=Severity.NOTE if new else Severity.ERROR,
+            about=key,
+            reason="NoPod",
+            what=what,
+            blocks=blocks,
+            next=then,
+        )
 
 
 def diagnose_volume(claim: Body, classes: Sequence[Body], now: datetime) -> Iterator[DoctorFinding]:
@@ -120,28 +173,46 @@ def diagnose_volume(claim: Body, classes: Sequence[Body], now: datetime) -> Iter
     if (since := parse_time(meta.get("deletionTimestamp"))) is not None:
         what = "it is being deleted: its data will be lost as soon as no pod uses it"
         yield DoctorFinding(
-            Severity.ERROR,
-            key,
-            "Terminating",
-            what,
-            "nothing yet, but its Kafka node will soon lose its data",
-            then,
-            since,
+            severity=Severity.ERROR,
+            about=key,
+            reason="Terminating",
+            what=what,
+            blocks="nothing yet, but its Kafka node will soon lose its data",
+            next=then,
+            since=since,
         )
         return
     created = parse_time(meta.get("creationTimestamp"))
     if status.get("phase") == "Lost":
         what = "its PersistentVolume no longer exists"
-        yield DoctorFinding(Severity.ERROR, key, "Lost", what, _ITS_NODE, then, created)
+        yield DoctorFinding(
+            severity=Severity.ERROR, about=key, reason="Lost", what=what, blocks=_ITS_NODE, next=then, since=created
+        )
     elif status.get("phase") != "Bound":
         late = created is None or now - created >= _STARTS
         what = f"it has no volume yet: {explain_unbound_claim(claim, classes)}"
-        yield DoctorFinding(Severity.ERROR if late else Severity.NOTE, key, "NotBound", what, _ITS_NODE, then, created)
+        yield DoctorFinding(
+            severity=Severity.ERROR if late else Severity.NOTE,
+            about=key,
+            reason="NotBound",
+            what=what,
+            blocks=_ITS_NODE,
+            next=then,
+            since=created,
+        )
     for condition in status.get("conditions") or ():
         if condition["type"] in ("FileSystemResizePending", "Resizing") and condition["status"] == "True":
             what = condition.get("message") or "it is being resized"
             at = parse_time(condition.get("lastTransitionTime"))
-            yield DoctorFinding(Severity.NOTE, key, condition["type"], what, "the new size", then, at)
+            yield DoctorFinding(
+                severity=Severity.NOTE,
+                about=key,
+                reason=condition["type"],
+                what=what,
+                blocks="the new size",
+                next=then,
+                since=at,
+            )
 
 
 def diagnose_lost_volume(claim: Body, disks: Sequence[Body], machines: Sequence[Body]) -> Iterator[DoctorFinding]:
@@ -152,7 +223,14 @@ def diagnose_lost_volume(claim: Body, disks: Sequence[Body], machines: Sequence[
     for disk in (disk for disk in disks if disk["metadata"]["name"] == name):
         if (where := describe_lost_machines(volume_machine_labels(disk), machines)) is not None:
             key = Key("PersistentVolumeClaim", meta["namespace"], meta["name"])
-            yield DoctorFinding(Severity.ERROR, key, "MachineLost", f"its volume is on {where}", _ITS_NODE, then)
+            yield DoctorFinding(
+                severity=Severity.ERROR,
+                about=key,
+                reason="MachineLost",
+                what=f"its volume is on {where}",
+                blocks=_ITS_NODE,
+                next=then,
+            )
 
 
 def diagnose_machine(node: Body, pods: Sequence[Body]) -> Iterator[DoctorFinding]:
@@ -167,14 +245,28 @@ def diagnose_machine(node: Body, pods: Sequence[Body]) -> Iterator[DoctorFinding
     if ready.get("status") != "True":
         what = ready.get("message") or "its kubelet doesn't report it as ready"
         since = parse_time(ready.get("lastTransitionTime"))
-        yield DoctorFinding(Severity.ERROR, key, "NodeNotReady", what, f"its pods: {', '.join(here)}", then, since)
+        yield DoctorFinding(
+            severity=Severity.ERROR,
+            about=key,
+            reason="NodeNotReady",
+            what=what,
+            blocks=f"its pods: {', '.join(here)}",
+            next=then,
+            since=since,
+        )
     for type_ in ("DiskPressure", "MemoryPressure", "PIDPressure"):
         condition = _find_condition(node, type_)
         if condition.get("status") == "True":
             what = condition.get("message") or type_
             since = parse_time(condition.get("lastTransitionTime"))
             yield DoctorFinding(
-                Severity.WARNING, key, type_, what, f"its pods may be evicted: {', '.join(here)}", then, since
+                severity=Severity.WARNING,
+                about=key,
+                reason=type_,
+                what=what,
+                blocks=f"its pods may be evicted: {', '.join(here)}",
+                next=then,
+                since=since,
             )
 
 
@@ -191,7 +283,17 @@ def _diagnose_disk(key: Key, meta: Body, container: Body, blocks: str) -> list[D
         DiskTrouble.FAILED: _logs(key, previous=True),
     }
     word = f"Disk{words.disk.value.capitalize()}"
-    return [DoctorFinding(Severity.ERROR, key, word, words.disk_advice, blocks, then[words.disk], at)]
+    return [
+        DoctorFinding(
+            severity=Severity.ERROR,
+            about=key,
+            reason=word,
+            what=words.disk_advice,
+            blocks=blocks,
+            next=then[words.disk],
+            since=at,
+        )
+    ]
 
 
 def _diagnose_waiting(key: Key, container: Body, blocks: str) -> Iterator[DoctorFinding]:
@@ -203,7 +305,9 @@ def _diagnose_waiting(key: Key, container: Body, blocks: str) -> Iterator[Doctor
     at = parse_time(ended.get("finishedAt"))
     if reason in _IMAGE:
         what = f"image {container.get('image')} can't be pulled: {message}"
-        yield DoctorFinding(Severity.ERROR, key, reason, what, blocks, _describe(key), at)
+        yield DoctorFinding(
+            severity=Severity.ERROR, about=key, reason=reason, what=what, blocks=blocks, next=_describe(key), since=at
+        )
     elif reason == "CrashLoopBackOff":
         if ended.get("reason") == "OOMKilled":
             reason = "OOMKilled"
@@ -212,9 +316,25 @@ def _diagnose_waiting(key: Key, container: Body, blocks: str) -> Iterator[Doctor
         last_output = termination_message(container)
         if detail := last_output.error or last_output.text:
             what += f": {detail}"
-        yield DoctorFinding(Severity.ERROR, key, reason, what, blocks, _logs(key, previous=True), at)
+        yield DoctorFinding(
+            severity=Severity.ERROR,
+            about=key,
+            reason=reason,
+            what=what,
+            blocks=blocks,
+            next=_logs(key, previous=True),
+            since=at,
+        )
     elif reason.endswith("Error"):
-        yield DoctorFinding(Severity.ERROR, key, reason, message, blocks, _describe(key), at)
+        yield DoctorFinding(
+            severity=Severity.ERROR,
+            about=key,
+            reason=reason,
+            what=message,
+            blocks=blocks,
+            next=_describe(key),
+            since=at,
+        )
 
 
 def _diagnose_restarts(key: Key, containers: Sequence[Body], blocks: str, now: datetime) -> Iterator[DoctorFinding]:
@@ -226,7 +346,15 @@ def _diagnose_restarts(key: Key, containers: Sequence[Body], blocks: str, now: d
             continue
         word = "OOMKilled" if ended.get("reason") == "OOMKilled" else "Restarted"
         how = f"it was restarted {format_occurrences(container['restartCount'])}; last termination: {_exit(ended)}"
-        yield DoctorFinding(Severity.WARNING, key, word, how, blocks, _logs(key, previous=True), at)
+        yield DoctorFinding(
+            severity=Severity.WARNING,
+            about=key,
+            reason=word,
+            what=how,
+            blocks=blocks,
+            next=_logs(key, previous=True),
+            since=at,
+        )
 
 
 def _exit(ended: Body) -> str:
@@ -284,7 +412,15 @@ def diagnose_volume_zones(pod: Body, claims: Sequence[Body], classes: Sequence[B
         )
         command = f"kubectl describe storageclass {class_name}"
         since = parse_time(meta.get("creationTimestamp"))
-        yield DoctorFinding(Severity.ERROR, key, "WrongZone", what, _ITS_NODE, command, since)
+        yield DoctorFinding(
+            severity=Severity.ERROR,
+            about=key,
+            reason="WrongZone",
+            what=what,
+            blocks=_ITS_NODE,
+            next=command,
+            since=since,
+        )
 
 
 def _is_kept_from_its_volumes(pod: Body) -> bool:

@@ -26,7 +26,14 @@ def diagnose_quorum_zones(cluster: Body, pods: Sequence[Body], machines: Sequenc
         key = key_of(cluster)
         advice = ADVICE[warning.reason]
         command = format_command(advice.next, key)
-        yield DoctorFinding(advice.severity, key, warning.reason.value, warning.message, advice.blocks, command)
+        yield DoctorFinding(
+            severity=advice.severity,
+            about=key,
+            reason=warning.reason.value,
+            what=warning.message,
+            blocks=advice.blocks,
+            next=command,
+        )
 
 
 def _locate_controllers(cluster: Body, pods: Sequence[Body]) -> list[NodePlace]:

@@ -19,4 +19,11 @@ def diagnose_imbalance(cluster: Body) -> Iterator[DoctorFinding]:
         key, request = key_of(cluster), RebalanceRequest(advice.by, tuple(advice.exclude))
         preview = format_command(key.name, request, ["-n", key.namespace, "--dry-run"])
         blocks = "nothing, but the most loaded broker reaches its limits before the others"
-        yield DoctorFinding(Severity.NOTE, key, "RebalanceWouldHelp", advice.message, blocks, preview)
+        yield DoctorFinding(
+            severity=Severity.NOTE,
+            about=key,
+            reason="RebalanceWouldHelp",
+            what=advice.message,
+            blocks=blocks,
+            next=preview,
+        )

@@ -69,10 +69,19 @@ def diagnose_unread(cluster: Key, hidden: Mapping[str, FailedRead]) -> Iterator[
             f"you don't have permission to {_list_permissions(forbidden)}. For a complete diagnosis, ask somebody "
             "who has these permissions to run the doctor"
         )
-        yield DoctorFinding(severity, cluster, _REASON, what, _BLOCKS, forbidden[0].format_check())
+        yield DoctorFinding(
+            severity=severity,
+            about=cluster,
+            reason=_REASON,
+            what=what,
+            blocks=_BLOCKS,
+            next=forbidden[0].format_check(),
+        )
     if unknown := [read.resource for read in reads if read.is_unknown_kind]:
         what = f"the API server doesn't know {', '.join(unknown)}, so Sluice's CRDs are missing or out of date"
-        yield DoctorFinding(Severity.NOTE, cluster, _REASON, what, _BLOCKS, "kubectl get crds")
+        yield DoctorFinding(
+            severity=Severity.NOTE, about=cluster, reason=_REASON, what=what, blocks=_BLOCKS, next="kubectl get crds"
+        )
 
 
 def _list_permissions(reads: list[FailedRead]) -> str:

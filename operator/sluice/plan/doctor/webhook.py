@@ -51,7 +51,9 @@ def diagnose_webhook(cluster: Key, refusal: str | None) -> Iterator[DoctorFindin
         )
         blocks = f"{GUARDED_ACTIONS}; other objects are accepted without validation"
         then = "kubectl get pods,endpointslices -A -l app.kubernetes.io/name=sluice -o wide"
-        yield DoctorFinding(Severity.ERROR, about, "WebhookUnreachable", what, blocks, then)
+        yield DoctorFinding(
+            severity=Severity.ERROR, about=about, reason="WebhookUnreachable", what=what, blocks=blocks, next=then
+        )
     else:
         what = (
             "the doctor couldn't test the operator's webhook, because the API server rejected its dry run of creating"
@@ -59,4 +61,6 @@ def diagnose_webhook(cluster: Key, refusal: str | None) -> Iterator[DoctorFindin
         )
         blocks = "nothing, but the doctor can't check whether the webhook is reachable"
         then = "kubectl get validatingwebhookconfigurations,validatingadmissionpolicies"
-        yield DoctorFinding(Severity.NOTE, about, "WebhookNotTried", what, blocks, then)
+        yield DoctorFinding(
+            severity=Severity.NOTE, about=about, reason="WebhookNotTried", what=what, blocks=blocks, next=then
+        )

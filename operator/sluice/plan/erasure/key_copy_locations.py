@@ -33,7 +33,7 @@ CopyRoute = tuple[ClusterTopic, ClusterTopic, str]
 """The topic that records came from, the topic that they went to, and a sentence on how."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class CopyingReplay:
     """A replay (Copy or Redrive) that may have copied a key, known from its ReplayJob or from the audit log.
 

@@ -28,7 +28,7 @@ class ReplicaSpan(NamedTuple):
     broker: int | None = None
 
 
-@dataclass
+@dataclass(kw_only=True)
 class KeySearch:
     """The progress of searching a range of offsets for a key, and the records found. Its size is bounded.
 

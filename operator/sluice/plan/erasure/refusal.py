@@ -21,7 +21,7 @@ from sluice.plan.topic.changes import is_reserved
 from sluice.plan.topic.record_lifetime import MIN_LAG, policies_in
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ErasureTarget:
     """The topic that an erasure acts on, and the objects that may forbid or delay the erasure.
 

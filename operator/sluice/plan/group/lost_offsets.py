@@ -33,7 +33,7 @@ class OffsetLoss:
     recreated: Mapping[str, str]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class OffsetFinding:
     """The result of comparing a group that lacks offsets with its newest snapshot.
 

@@ -16,7 +16,7 @@ MOST_PARTITIONS: Final = 10
 """Partitions of a topic that are read at once."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class OldestSearch:
     """The lowest timestamp from the first waiting offset of a partition (``start``) up to ``position``.
 
@@ -84,7 +84,7 @@ def resume_searches(
         if search is not None and (search.start, search.gaps) == (start, own_gaps) and search.position <= end:
             resumed[number] = search
         elif start < end:
-            resumed[number] = OldestSearch(start, start, gaps=own_gaps)
+            resumed[number] = OldestSearch(start=start, position=start, gaps=own_gaps)
     return resumed
 
 

@@ -22,7 +22,7 @@ _NAME: Final = re.compile(r"(?P<stem>.+)-(?P<time>[12]\d{7}t\d{6}z)(?P<suffix>-m
 _MANUAL: Final = "-manual"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Snapshot:
     """The committed offsets of a consumer group at one time. ``topic_ids`` reveal topics that were created again."""
 

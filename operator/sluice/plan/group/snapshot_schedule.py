@@ -76,7 +76,14 @@ def new_snapshot(
         time += timedelta(seconds=1)
     ids = {topic: topic_ids.get(topic, "") for topic in sorted({place.topic for place in positions})}
     active_at = None if status.active_at is None else format_time(status.active_at)
-    return Snapshot(make_snapshot_name(group, time, cause), group, format_time(time), ids, positions, active_at)
+    return Snapshot(
+        name=make_snapshot_name(group, time, cause),
+        group=group,
+        taken_at=format_time(time),
+        topic_ids=ids,
+        positions=positions,
+        active_at=active_at,
+    )
 
 
 def with_newest(status: SnapshotsStatus, snapshot: Snapshot) -> SnapshotsStatus:

@@ -79,7 +79,7 @@ def list_unarchived_changes(point: RestorePoint, logs: Mapping[str, TopicLog], i
     return [name for name in list_differences(archived, present) if name not in ignored]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClosingObservation:
     """A primary whose brokers all deny writes, or whose clients were stopped.
 

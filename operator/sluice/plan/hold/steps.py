@@ -49,7 +49,7 @@ class HoldState:
     is_frozen: bool = False
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class HoldFacts:
     """The observed state in Kafka of the topics that holds name, and of Deny ACLs.
 

@@ -28,7 +28,7 @@ _OF_STRIMZI: Final = ("__strimzi_", "__strimzi-")
 """Prefixes of the topics of Strimzi's canary, and of the Topic Operator in its older releases."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class Conversion:
     """The result of an import: the generated manifests, and report lines about everything else.
 

@@ -35,7 +35,7 @@ _GO_ON: Final = (
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class CommittedPosition:
     """A replay's committed offset in one source partition, with the contents of its metadata.
 

@@ -60,7 +60,7 @@ class ReplayStanding(Enum):
     FAILED = auto()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ReplayReport:
     """A step's changes to a ReplayJob's status, with an Event and metrics. An empty report writes nothing.
 
@@ -96,12 +96,12 @@ def report_planned(job: ReplayJob, sentence: str, warnings: list[str], **fields:
     """Report a plan that is frozen, or that a dry run shows; ``sentence`` is the plan in words."""
     dry_run = job.spec.dry_run
     return ReplayReport(
-        ReplayStanding.DRY_RUN_DONE if dry_run else ReplayStanding.IN_PROGRESS,
-        Reason.PLANNED,
-        f"{sentence}; this is a dry run, so nothing is changed" if dry_run else sentence,
-        ReplayPhase.PLANNED,
-        sentence,
-        fields,
+        standing=ReplayStanding.DRY_RUN_DONE if dry_run else ReplayStanding.IN_PROGRESS,
+        reason=Reason.PLANNED,
+        message=f"{sentence}; this is a dry run, so nothing is changed" if dry_run else sentence,
+        phase=ReplayPhase.PLANNED,
+        planned=sentence,
+        fields=fields,
         event="Warning" if warnings else "Normal",
         event_message="; ".join([sentence, *warnings]),
     )
@@ -110,7 +110,14 @@ def report_planned(job: ReplayJob, sentence: str, warnings: list[str], **fields:
 def report_awaiting_approval(job: ReplayJob, sentence: str, message: str, **plan: Any) -> ReplayReport:
     """Report that people have yet to approve the ``plan``, which is ``sentence`` in words."""
     phase = ReplayPhase.AWAITING_APPROVAL
-    report = ReplayReport(ReplayStanding.IN_PROGRESS, Reason.AWAITING_APPROVAL, message, phase, sentence, plan)
+    report = ReplayReport(
+        standing=ReplayStanding.IN_PROGRESS,
+        reason=Reason.AWAITING_APPROVAL,
+        message=message,
+        phase=phase,
+        planned=sentence,
+        fields=plan,
+    )
     return replace(report, event=None if job.status.phase is phase else "Normal", requeue_after=IDLE_SECONDS)
 
 
@@ -170,7 +177,9 @@ def _report_running(
         has_begun = measured is not None and measured.offsets_done > 0
         state = "records are being copied" if has_begun else "waiting for the workers to copy records"
         reason, message = Reason.RUNNING, f"{state} to {describe_targets(job.spec)}{_describe_break_glass(job)}"
-    return ReplayReport(ReplayStanding.IN_PROGRESS, reason, message, planned=describe_plan(job, plan))
+    return ReplayReport(
+        standing=ReplayStanding.IN_PROGRESS, reason=reason, message=message, planned=describe_plan(job, plan)
+    )
 
 
 def find_not_started_message(job: ReplayJob) -> str | None:
@@ -189,7 +198,10 @@ def report_suspended(job: ReplayJob, how_far: str) -> ReplayReport:
         reason, waits = Reason.PAUSED, f"{unpause}, and then {waits}" if suspended else unpause
     phase = ReplayPhase.SUSPENDED
     report = ReplayReport(
-        ReplayStanding.SUSPENDED, reason, f"the replay is suspended; {how_far}. To continue, {waits}", phase
+        standing=ReplayStanding.SUSPENDED,
+        reason=reason,
+        message=f"the replay is suspended; {how_far}. To continue, {waits}",
+        phase=phase,
     )
     return replace(report, event=None if job.status.phase is phase else "Normal", requeue_after=IDLE_SECONDS)
 
@@ -206,7 +218,15 @@ def report_end(
     """Report the end of a replay in ``phase``; Refused, Cancelled and Failed get the condition ``Failed``."""
     failed = phase in (ReplayPhase.REFUSED, ReplayPhase.CANCELLED, ReplayPhase.FAILED)
     standing = ReplayStanding.FAILED if failed else ReplayStanding.COMPLETE
-    return ReplayReport(standing, reason, message, phase, fields=fields, event=event, measured=fields.get("progress"))
+    return ReplayReport(
+        standing=standing,
+        reason=reason,
+        message=message,
+        phase=phase,
+        fields=fields,
+        event=event,
+        measured=fields.get("progress"),
+    )
 
 
 def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress) -> ReplayReport:

@@ -27,7 +27,7 @@ _UNEVEN: Final = 0.1
 """Difference in fullness from which on the emptier disk is preferred for a new replica."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class DiskSizes:
     """Known sizes and free room of brokers' disks, in bytes. If nothing is known, every replica has room everywhere.
 
@@ -97,7 +97,7 @@ def measure_disks(found: Iterable[LogDir], moving: Mapping[TopicPartition, Reass
             left_to_copy[name] += missing
             if broker in left:
                 left[broker] -= missing
-    return DiskSizes(left, capacity, sizes, percent, left_to_copy=left_to_copy)
+    return DiskSizes(left=left, capacity=capacity, sizes=sizes, percent=percent, left_to_copy=left_to_copy)
 
 
 def _measure_fullest_disks(log_dirs: Iterable[LogDir], percent: int) -> tuple[dict[int, int], dict[int, int]]:

@@ -48,7 +48,7 @@ class PlacedPartition(NamedTuple):
     internal: bool = False
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PlacementBrokers:
     """The brokers that should have replicas.
 
@@ -115,7 +115,7 @@ class PlacementBrokers:
         return [replica for replica in partition.replicas if replica not in self.staying or replica in gone]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ReplicaMoves:
     """The partition reassignments to begin now, and the work that remains.
 
@@ -207,7 +207,7 @@ def plan_moves(
     losing = [part for part in partitions if not usable.issuperset(part.replicas) and brokers.to_move(part)]
     on_too_few_racks = _list_narrow(partitions, brokers, excluded)
     if not (losing or on_too_few_racks or brokers.returned or brokers.new):
-        return ReplicaMoves({})
+        return ReplicaMoves(begin={})
     planner = _MovePlanner(partitions, brokers, most, excluded)
     is_evacuating = planner.evacuate(losing)
     restored = planner.restore_returned_brokers()

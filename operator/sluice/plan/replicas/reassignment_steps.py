@@ -34,7 +34,7 @@ from sluice.plan.replicas.traffic_rebalance import add_traffic_changes
 from sluice.plan.text import describe_partitions, name_items
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ObservedReplicas:
     """The observed state of a cluster's replicas and brokers.
 
@@ -65,7 +65,7 @@ class ObservedReplicas:
     traffic: PartitionTraffic = field(default_factory=dict)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ReassignmentStep:
     """One step of moving replicas: actions in the order of the attributes, and the progress to report.
 

@@ -211,7 +211,13 @@ def _measure_brokers(
             led[partition.replicas[0]] += rate
     return {
         id_: BrokerLoad(
-            stored[id_], replicas[id_], leaders[id_], written[id_], led[id_], disks.used(id_), disks.capacity.get(id_)
+            stored=stored[id_],
+            replicas=replicas[id_],
+            leaders=leaders[id_],
+            written=written[id_],
+            led=led[id_],
+            disk_used=disks.used(id_),
+            disk_size=disks.capacity.get(id_),
         )
         for id_ in everyone
     }

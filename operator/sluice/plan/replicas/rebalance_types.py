@@ -26,7 +26,7 @@ class RebalanceOptions:
     excluded: frozenset[str] = frozenset()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class BrokerLoad:
     """The load of one broker.
 
@@ -48,7 +48,7 @@ class BrokerLoad:
     disk_size: int | None = None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RebalancePreview:
     """The complete plan of a rebalance. Moves that are already running count as done.
 

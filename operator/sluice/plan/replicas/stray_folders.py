@@ -54,7 +54,7 @@ class StrayEvidence:
     max_timestamp_ms: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class StrayFolder:
     """A stray folder on a broker's disk.
 

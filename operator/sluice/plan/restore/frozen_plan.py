@@ -58,7 +58,7 @@ class ArchiveHole(NamedTuple):
     end: int
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TopicCoverage:
     """The part of a topic's range that the archive has.
 
@@ -76,7 +76,7 @@ class TopicCoverage:
     is_exact: bool = True
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RestoredTopic:
     """A topic to restore: its id in the archive, the settings that it gets in the end, and ranges by partition.
 
@@ -127,7 +127,7 @@ class RestoredTopic:
         return [TopicPartition(self.name, number) for number in range(len(self.ends))]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RestorePlan:
     """All that a restore does. Sluice's journal and ``acls`` are those of ``newest_commit``, the rest of ``commit``.
 
@@ -254,15 +254,15 @@ def make_restore_plan(
         was_compacted = topic.topic_id in chosen.compacted
         config = _follow_holds(topic.config, latest.get(topic.name, topic).config)
         restored = RestoredTopic(
-            topic.name,
-            topic.topic_id,
-            topic.replicas,
-            keep_possible_table(config, defaults, was_compacted=was_compacted),
-            topic.starts,
-            topic.ends,
-            covered.oldest_ms,
-            topic.name in journal,
-            other_ids.get(topic.topic_id, ()),
+            name=topic.name,
+            source_id=topic.topic_id,
+            replicas=topic.replicas,
+            config=keep_possible_table(config, defaults, was_compacted=was_compacted),
+            starts=topic.starts,
+            ends=topic.ends,
+            oldest_ms=covered.oldest_ms,
+            is_journal=topic.name in journal,
+            later_ids=other_ids.get(topic.topic_id, ()),
             was_compacted=was_compacted,
             is_exact=covered.is_exact,
         )
@@ -282,18 +282,18 @@ def make_restore_plan(
             " offsets aren't restored either"
         )
     plan = RestorePlan(
-        archive_id,
-        kafka_id,
-        chosen.commit,
-        newest.commit,
-        chosen.point.time_ms,
-        parallelism,
-        topics,
-        groups,
-        sorted(newest.point.acls),
-        sum(hole.end - hole.first for hole in holes),
-        warnings,
-        holes,
+        archive_id=archive_id,
+        kafka_id=kafka_id,
+        commit=chosen.commit,
+        newest_commit=newest.commit,
+        point_ms=chosen.point.time_ms,
+        parallelism=parallelism,
+        topics=topics,
+        groups=groups,
+        acls=sorted(newest.point.acls),
+        missing=sum(hole.end - hole.first for hole in holes),
+        warnings=warnings,
+        holes=holes,
         held_back_ms=chosen.point.complete_ms if chosen.point.held_back else None,
         streams_metadata=_name_metadata(chosen.point, topics),
         defaults=defaults,

@@ -429,11 +429,19 @@ def _compare_pair(spec: TopicSchema, new: SchemaText, old: SchemaVersion, notes:
 def _list_differences(reader: SchemaText, writer: SchemaText) -> Sequence[SchemaDifference]:
     if reader.format != writer.format:
         formats = " and ".join(sorted((reader.format, writer.format)))
-        return [SchemaDifference(ChangeVerdict.BREAKING, "", f"{formats} can't read each other's values")]
+        return [
+            SchemaDifference(
+                verdict=ChangeVerdict.BREAKING, field="", reason=f"{formats} can't read each other's values"
+            )
+        ]
     try:
         return compile_schema(reader).compare(compile_schema(writer))
     except ValueError as error:
-        return [SchemaDifference(ChangeVerdict.UNKNOWN, "", f"one of the two versions can't be compiled: {error}")]
+        return [
+            SchemaDifference(
+                verdict=ChangeVerdict.UNKNOWN, field="", reason=f"one of the two versions can't be compiled: {error}"
+            )
+        ]
 
 
 def _describe(differences: Sequence[SchemaDifference]) -> str:

@@ -42,7 +42,7 @@ UNCOPIED_AUDIT_LOG: Final = (
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class LastComparison:
     """A standby whose workers have stopped for good, compared with its archive.
 

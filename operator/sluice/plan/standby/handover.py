@@ -38,7 +38,7 @@ class HandoverStage(StrEnum):
     PROMOTED = "Promoted"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PrimaryReport:
     """The facts that only the primary's operator knows. An operator that is too old for a switchover writes none.
 
@@ -73,7 +73,7 @@ class PrimaryReport:
     removed_topics: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PromotionRequest:
     """An approved promotion. Its ``id`` is the hash that was approved.
 
@@ -138,7 +138,7 @@ class LossReport:
     is_compared: bool = True
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Handover:
     """One version of the agreement. A standby writes the first, so an archive without a standby has none.
 

@@ -31,7 +31,7 @@ _MARKERS: Final = 3
 """The first marker can be too early to close a segment, and the last one races with the end of the rolling."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ReplicaSearch:
     """The search of one replica. Below ``first_value``, or else below ``position``, it has no value of an erased key.
 
@@ -74,7 +74,7 @@ class ReplicaSearch:
         return self.position >= self.end and self.first_value is not None and not self.undeleted
 
 
-@dataclass
+@dataclass(kw_only=True)
 class KeyRemovalProgress:
     """The search for ``keys``, which are those among the archive's first ``erasures`` that concern the topic.
 
@@ -114,7 +114,11 @@ class KeyRemovalProgress:
         ``replicas`` are pairs of partition and broker. If the topic ``is_up_to_date``, it has all tombstones that the
         archive has. Once the tombstones are overdue too, the extended searches become final.
         """
-        self.searches = {key: self.searches.get(key) or ReplicaSearch(*key, ends[key[0]]) for key in replicas}
+        self.searches = {
+            (place, broker): self.searches.get((place, broker))
+            or ReplicaSearch(place=place, broker=broker, end=ends[place])
+            for place, broker in replicas
+        }
         is_overdue = is_up_to_date and self.started is not None and now - self.started >= _TOMBSTONES_WITHIN
         for search in self.searches.values():
             if self.started is None or search.awaits_tombstone:

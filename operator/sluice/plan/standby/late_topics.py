@@ -103,7 +103,9 @@ def find_late_topics(
         else:
             used_names.add(name)
             empty = [0] * partition_counts[topic_id]
-            topics.append(TopicAtPoint(topic_id, name, replicas, KEEP_ALL, starts=empty, ends=empty))
+            topics.append(
+                TopicAtPoint(topic_id=topic_id, name=name, replicas=replicas, config=KEEP_ALL, starts=empty, ends=empty)
+            )
     topics.sort(key=lambda topic: topic.name)
 
     # A restore point names only some of the topics that it leaves out. If some are unnamed, any topic may be one.

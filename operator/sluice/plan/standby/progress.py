@@ -22,7 +22,7 @@ from sluice.plan.standby.topics import POSITIONS_LOST, RECREATED, explain_outdat
 from sluice.plan.text import name_items
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class StandbyProgress:
     """The state of a standby's topics.
 

@@ -38,7 +38,7 @@ class KeyRemoval(StrEnum):
     REFILLING = "Refilling"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class KeyFingerprint:
     """An erased key, in a form by which Sluice recognizes a repetition of its Erasure.
 
@@ -92,7 +92,7 @@ class VanishedGroup:
     offsets: Mapping[str, Mapping[int, SavedOffset]]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class StandbyTopic:
     """A topic of the standby, which is a copy of the primary's topic with the id ``source_id``.
 
@@ -146,11 +146,17 @@ class StandbyTopic:
         """The topic for the steps that a standby shares with a restore."""
         starts, ends = [fill.start for fill in self.fills], [fill.end for fill in self.fills]
         return RestoredTopic(
-            self.name, self.source_id, self.replicas, self.config, starts, ends, is_journal=self.is_journal
+            name=self.name,
+            source_id=self.source_id,
+            replicas=self.replicas,
+            config=self.config,
+            starts=starts,
+            ends=ends,
+            is_journal=self.is_journal,
         )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ApprovedPromotion:
     """A promotion that is in the audit log. ``commit`` was the archive's newest, which a failover has to reach.
 
@@ -170,7 +176,7 @@ class ApprovedPromotion:
     skips_tail: bool = False
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ForcedEnd:
     """The findings of a standby that opens with the records that it has. Storing them is its point of no return.
 
@@ -216,7 +222,7 @@ class TakeoverAttempt(NamedTuple):
     token: str
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class StandbyRecord:
     """A standby that has started. The workers' progress isn't in here, but in their committed positions.
 
@@ -310,7 +316,19 @@ class StandbyRecord:
     def plan(self) -> RestorePlan:
         """The topics, for the steps that a standby shares with a restore. It has no restore point and no groups."""
         topics = [topic.as_restored() for _, topic in sorted(self.topics.items())]
-        return RestorePlan(self.archive_id, self.kafka_id, 0, 0, 0, self.parallelism, topics, {}, (), 0, ())
+        return RestorePlan(
+            archive_id=self.archive_id,
+            kafka_id=self.kafka_id,
+            commit=0,
+            newest_commit=0,
+            point_ms=0,
+            parallelism=self.parallelism,
+            topics=topics,
+            groups={},
+            acls=(),
+            missing=0,
+            warnings=(),
+        )
 
     def identify(self, place: TopicPartition) -> PartitionId:
         """The id of one of its partitions in the archive."""

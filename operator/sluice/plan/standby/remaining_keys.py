@@ -47,7 +47,12 @@ def add_fingerprints(topic: StandbyTopic, erased: Sequence[ErasedKey], secret: b
     for key in list_unnoted_keys(topic, erased):
         value = _hash(secret, key.digest)
         by_value[value] = KeyFingerprint(
-            len(erased), key.erasure, format_time(now), key.salt.hex(), _hash(secret, b""), value
+            erasures=len(erased),
+            plan_hash=key.erasure,
+            noticed=format_time(now),
+            salt=key.salt.hex(),
+            secret_id=_hash(secret, b""),
+            value=value,
         )
     return replace(topic, erased_keys=tuple(by_value.values()))
 

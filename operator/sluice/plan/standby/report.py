@@ -32,7 +32,7 @@ from sluice.plan.standby.ways_out import offer_open_now
 from sluice.plan.text import join_sentences
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ObservedStandby:
     """A standby at the end of a reconciliation. ``warnings`` are those of the archive and of the steps.
 

@@ -35,7 +35,7 @@ RESERVED: Final = ("__", "sluice-")
 """Prefixes of the topics that belong to Kafka, its tools, or Sluice."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ObservedTopic:
     """A topic as Kafka has it.
 
@@ -66,7 +66,7 @@ class ObservedTopic:
     readers: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TopicChanges:
     """Changes to apply to a topic in Kafka; each part is independent of the others.
 

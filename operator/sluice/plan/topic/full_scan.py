@@ -73,7 +73,7 @@ def reads_archives(spec: TopicSpec) -> bool:
     return spec.schema_ is not None and spec.schema_.against is Against.RETAINED
 
 
-@dataclass
+@dataclass(kw_only=True)
 class LogCounts:
     """Counts of the records that were read. Fields are as in `VerificationResult`.
 

@@ -37,7 +37,10 @@ class LeftoverData:
 def find_leftover_data(status: MessagingClusterStatus, now: datetime) -> LeftoverData:
     """The leftover data that a cluster's status reports."""
     folders = tuple(
-        (entry.broker, StrayFolder(folder.name, folder.topic, folder.partition, "", 0))
+        (
+            entry.broker,
+            StrayFolder(name=folder.name, topic=folder.topic, partition=folder.partition, topic_id="", size_bytes=0),
+        )
         for entry in status.stray_folders
         for folder in entry.largest
     )

@@ -61,7 +61,7 @@ class PartitionerFit(NamedTuple):
         return [key for key in keys if key.hashes[which] % self.partitions != key.partition]
 
 
-@dataclass
+@dataclass(kw_only=True)
 class WriterTally:
     """The records that were read of a producer, or of several (no ``producer_id``).
 

@@ -26,7 +26,7 @@ class RetentionCut:
         return f"{self.key} {old} → {self.new or 'an unknown default'}"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RetentionCuts:
     """The limits of a topic after changes that shorten its retention.
 
@@ -57,9 +57,9 @@ def shortened_limits(
         _limit(after.get(key)) if "delete" in policies else math.inf for key in (RETENTION_MS, RETENTION_BYTES)
     )
     return RetentionCuts(
-        tuple(refused),
-        None if age == math.inf else int(age),
-        None if size == math.inf else int(size),
+        refused=tuple(refused),
+        limit_ms=None if age == math.inf else int(age),
+        limit_bytes=None if size == math.inf else int(size),
         compacts="compact" in policies - _policies(before.get(CLEANUP_POLICY)),
     )
 

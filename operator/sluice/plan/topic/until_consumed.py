@@ -73,7 +73,7 @@ def fullest_disks(folders: Iterable[LogDir], topics: Iterable[str]) -> dict[Topi
     return disks
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Backlog:
     """A topic with ``untilConsumedBy``, and the positions of the groups and replays that it keeps records for.
 

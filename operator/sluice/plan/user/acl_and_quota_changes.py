@@ -19,7 +19,7 @@ CLUSTER_RESOURCE_NAME: Final = "kafka-cluster"
 QUOTA_KEYS: Final = ("producer_byte_rate", "consumer_byte_rate", "request_percentage")
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ObservedUser:
     """The state of a principal in Kafka.
 

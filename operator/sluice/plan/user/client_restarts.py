@@ -54,7 +54,7 @@ _HARMLESS: Final = frozenset({_LIST, "acls", "quotas"})
 """Fields that neither change credentials nor decide when they change. Every other field counts, also a new one."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Workload:
     """The facts about a workload that decide on its restart.
 

@@ -23,7 +23,7 @@ from sluice.plan.user.old_login_removal import LoginVerdict, find_previous_login
 from sluice.plan.user.rotation import FoundCredentials, LoginReplacement, to_timedelta
 from sluice.plan.user.scram import is_set_by_sluice
 
-ABSENT: Final = ObservedUser(frozenset(), {}, {})
+ABSENT: Final = ObservedUser(acls=frozenset(), scram={}, quotas={})
 _INTERVAL: Final = timedelta(minutes=5)
 _CAVEAT: Final = "Sluice can't see which principal is used by producers and other clients outside consumer groups"
 
@@ -144,7 +144,7 @@ def joinable_groups(acls: Iterable[AclBinding], groups: Iterable[str]) -> list[s
     return sorted(group for group in groups if group in names or group.startswith(prefixes))
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PrincipalVerdict(LoginVerdict):
     """The decision whether a replaced principal ends now. ``list_error``: why group members can't be listed."""
 
@@ -203,7 +203,9 @@ def assess_previous_principal(
             end_reason += f", though {users[0]} still used it"
     times = (now + _INTERVAL, earliest_end(login, policy), deadline)
     check_at = min(time for time in times if time is not None and time > now)
-    return PrincipalVerdict(login, end_reason, (), check_at, users, members.error)
+    return PrincipalVerdict(
+        login=login, ends=end_reason, silent=(), check_at=check_at, users=users, list_error=members.error
+    )
 
 
 def _find_remaining_members(login: FormerLogin, members: PresentMembers) -> list[FormerMember] | None:

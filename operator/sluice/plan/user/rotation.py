@@ -57,7 +57,7 @@ class IssuedLogin(Model):
     unaudited: list[RotationAct] = Field(default_factory=list)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class FoundCredentials:
     """A User's present credentials, in its Secret and in Kafka.
 

@@ -53,7 +53,12 @@ def newer_snapshots(
         has_changed = offsets != offsets_before or texts != texts_before
         if has_changed and _is_of_applications(group):
             newer[group] = Snapshot(
-                _name(window.name, group), group, at, {name: window.spec.topic_id}, offsets, metadata=texts
+                name=_name(window.name, group),
+                group=group,
+                taken_at=at,
+                topic_ids={name: window.spec.topic_id},
+                positions=offsets,
+                metadata=texts,
             )
     return newer
 
@@ -88,7 +93,14 @@ def last_snapshots(
         offsets = {place: offset for place, offset in positions.items() if place.topic == topic}
         if offsets:
             texts = carry_metadata(metadata, positions, offsets)
-            snapshot = Snapshot(_name(window, group), group, at, {topic: topic_id}, offsets, metadata=texts)
+            snapshot = Snapshot(
+                name=_name(window, group),
+                group=group,
+                taken_at=at,
+                topic_ids={topic: topic_id},
+                positions=offsets,
+                metadata=texts,
+            )
             snapshots.append((namespace, snapshot))
     return snapshots
 

@@ -35,7 +35,7 @@ FORMAT: Final = 1
 _MALFORMED: Final = (ValueError, TypeError, KeyError, AttributeError, zlib.error)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class WriterAssignment:
     """The settings of one pod. ``lock`` is ``Compliance``, ``Governance`` or None.
 
@@ -90,7 +90,7 @@ class WriterAssignment:
         return cls.from_json(data)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class WriterTopics:
     """The topics to follow, and the keys. With 1,000 topics and eight days of keys, it takes about 350 kB.
 
@@ -131,7 +131,13 @@ class WriterTopics:
     ) -> WriterTopics:
         """The value that follows the one in the Secret, if any. ``in_kafka`` are the ids of all of Kafka's topics."""
         created = () if before is None else before.created | (names.keys() - before.names.keys() - before.others)
-        return cls(names, keys, index_keys, frozenset(names.keys() & created), frozenset(in_kafka).difference(names))
+        return cls(
+            names=names,
+            keys=keys,
+            index_keys=index_keys,
+            created=frozenset(names.keys() & created),
+            others=frozenset(in_kafka).difference(names),
+        )
 
     def to_bytes(self) -> bytes:
         """The contents of the file. Equal values give equal bytes."""
@@ -157,12 +163,12 @@ class WriterTopics:
         try:
             value = _load(zlib.decompress(data))
             return cls(
-                value["names"],
-                {KeyId(*key_id): base64.b64decode(key) for *key_id, key in value["keys"]},
-                {number: base64.b64decode(key) for number, key in value["index_keys"]},
-                frozenset(value["created"]),
-                frozenset(value["others"]),
-                value["chosen_by"],
+                names=value["names"],
+                keys={KeyId(*key_id): base64.b64decode(key) for *key_id, key in value["keys"]},
+                index_keys={number: base64.b64decode(key) for number, key in value["index_keys"]},
+                created=frozenset(value["created"]),
+                others=frozenset(value["others"]),
+                chosen_by=value["chosen_by"],
                 repairs={PartitionId(t, p): tuple(map(Repair._make, rows)) for t, p, rows in value.get("repairs", ())},
                 future_ms=value.get("future_ms", 0),
                 connect_offsets=frozenset(value.get("connect_offsets", ())),

@@ -86,7 +86,7 @@ class _BrokerFetcher:
     had_records: bool = False
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, kw_only=True)
 class _WriterFetch:
     """One Fetch request, with the encryption keys and the number of the survey from the time when it was sent.
 

@@ -45,7 +45,7 @@ class SurveyedPartition(NamedTuple):
     delete_retention_ms: int
 
 
-@dataclass
+@dataclass(kw_only=True)
 class WriterSurvey:
     """The state of the writer's topics after ``time_ms``.
 
@@ -107,7 +107,7 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
         Kafka has no common snapshot, so the order of the requests matters: first offsets, the ends of Kafka Connect's
         offsets, the groups' offsets, and then all other ends. `plan.archive.reading_order` explains why.
         """
-        survey = WriterSurvey(now_ms)
+        survey = WriterSurvey(time_ms=now_ms)
         groups: dict[str, Positions] = {}
         acls: list[AclBinding] = []
         in_kafka: dict[str, TopicDescription] = {}

@@ -56,7 +56,7 @@ class PurgedRun(NamedTuple):
     key_id: KeyId
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(slots=True, eq=False, kw_only=True)
 class FollowedPartition:
     """A partition in one session.
 
@@ -139,7 +139,7 @@ class FollowedPartition:
             self.position, self.mark = self.position._replace(caught_up_ms=self.mark[0]), None
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, kw_only=True)
 class PendingPoint:
     """A restore point of the survey with the number ``survey``. The copy has yet to pass those ``waiting``.
 
@@ -183,7 +183,7 @@ class WriterProgress:
         repairs: Mapping[PartitionId, RepairProgress],
     ) -> None:
         """Continue from the archive commit ``head``, with the ``repairs`` that the previous session had started."""
-        self.topics = WriterTopics(head.names)
+        self.topics = WriterTopics(names=head.names)
         self.partitions: dict[PartitionId, FollowedPartition] = {}
         # The proposed restore point, until the copy has reached it or it is dropped.
         self.pending: PendingPoint | None = None
@@ -358,7 +358,9 @@ class WriterProgress:
 
     def _follow(self, place: PartitionId, position: ArchivePosition) -> None:
         name = TopicPartition(self._names[place.topic_id], place.partition)
-        self.partitions[place] = FollowedPartition(place, name, position, LeaderEpochs(position.offset, position.epoch))
+        self.partitions[place] = FollowedPartition(
+            place=place, name=name, position=position, epochs=LeaderEpochs(position.offset, position.epoch)
+        )
 
     def _update(
         self, partition: FollowedPartition, seen: SurveyedPartition, time_ms: int, *, keeps_position: bool

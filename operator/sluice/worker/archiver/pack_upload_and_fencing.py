@@ -58,7 +58,9 @@ class WriterChain:
         # The time at which the last successful commit started, by the monotonic clock and in Unix milliseconds.
         self._appended = (0.0, 0)
         # The newest commit. Until `fence` has read the bucket, it is a placeholder with the number 0.
-        self.head = ArchiveCommit(0, "", writer, 0, assignment.timeline, assignment.kafka_id)
+        self.head = ArchiveCommit(
+            number=0, previous="", writer=writer, time_ms=0, timeline=assignment.timeline, kafka_id=assignment.kafka_id
+        )
         self.clock = WriterClock()
         self._index_keys: dict[int, bytes] = {}
         self._chain: CommitChain

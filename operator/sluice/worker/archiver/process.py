@@ -45,7 +45,7 @@ def open_bucket(assignment: WriterAssignment, folder: Path | None) -> ObjectStor
     """The assignment's store, with the credentials that ``folder`` has now, or else with the pod's identity."""
     url, endpoint, region, ca = assignment.url, assignment.endpoint, assignment.region, assignment.ca
     if folder is None:
-        address = BucketAddress(url, endpoint, region, ca=ca, ambient_identity=True)
+        address = BucketAddress(url=url, endpoint=endpoint, region=region, ca=ca, ambient_identity=True)
     else:
         address = BucketAddress.from_folder(url, folder, endpoint=endpoint, region=region, ca=ca)
     address = replace(

@@ -34,7 +34,7 @@ OpenedChunk = tuple[Chunk, bytearray]
 """A chunk with its batches, which still have erased records. One that isn't needed has none."""
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, kw_only=True)
 class _PackRange:
     """The bytes ``[begin, end)`` of a pack, for one request. ``sealed`` stays None if the pack is lost or too short."""
 
@@ -46,7 +46,7 @@ class _PackRange:
     opener: PackOpener | None = None
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, kw_only=True)
 class _ChunkGroup:
     """Chunks that follow each other in the walk, each with the range that has it, if it is needed."""
 
@@ -71,7 +71,7 @@ class _ChunkGroup:
             if pack_range is None or not 0 <= at - pack_range.end <= _NEAR:
                 if len(self.ranges) >= _GROUP_REQUESTS:
                     return False
-                pack_range = self._last[part.pack.name] = _PackRange(part.pack, at, at)
+                pack_range = self._last[part.pack.name] = _PackRange(pack=part.pack, begin=at, end=at)
                 self.ranges.append(pack_range)
             self.size += at + part.size - pack_range.end
             pack_range.end = at + part.size
@@ -140,7 +140,7 @@ class ChunkReader:
         await self._begin_loading(group)
 
     def _make_group(self) -> _ChunkGroup:
-        return _ChunkGroup(min(_GROUP_BYTES, self._window.transfer_bytes))
+        return _ChunkGroup(full_bytes=min(_GROUP_BYTES, self._window.transfer_bytes))
 
     async def _begin_loading(self, group: _ChunkGroup) -> None:
         while self._is_full_for(group):

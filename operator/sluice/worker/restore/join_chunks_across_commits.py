@@ -36,7 +36,7 @@ class JoinedBatches(NamedTuple):
     data: memoryview
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, kw_only=True)
 class _Gathered:
     first: int
     end: int = 0
@@ -89,7 +89,7 @@ class ChunkJoiner:
                 self.flush(place)
         # Add the batches to those that the partition has gathered, and deliver them once they are large enough.
         if (gathered := self._gathered.get(place)) is None:
-            gathered = self._gathered[place] = _Gathered(start)
+            gathered = self._gathered[place] = _Gathered(first=start)
         gathered.end, gathered.epoch, gathered.reaches_end = end, chunk.epoch, next_offset is not None
         if data:
             gathered.parts.append(data)

@@ -51,7 +51,9 @@ class CompactedScan:
         self._limits = limits
         self._tombstones_end = tombstones_end
         where = f"partition {place.partition} of the topic with the id {place.topic_id}"
-        self._selection = PartitionSelection(self.boundary, None, None, sys.maxsize, where)
+        self._selection = PartitionSelection(
+            end=self.boundary, from_ms=None, to_ms=None, max_batch_bytes=sys.maxsize, where=where
+        )
         self.begin_pass()
 
     def begin_pass(self) -> None:

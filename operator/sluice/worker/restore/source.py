@@ -58,7 +58,7 @@ _TURN_SECONDS: Final = 0.05
 _Ranges = Mapping[PartitionId, tuple[int, int]]
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(slots=True, eq=False, kw_only=True)
 class _RestoredPartition:
     """A partition's range ``[start, end)`` in the point of ``commit``. All before ``offset`` is gathered or queued."""
 
@@ -94,7 +94,11 @@ class RestoreSource:
             if part.shard == shard:
                 route = assignment.routes[part.topic]
                 self._partitions[PartitionId(route.source_id, part.partition)] = _RestoredPartition(
-                    TopicPartition(route.source, part.partition), commit, part.start, part.end, bookmarks
+                    place=TopicPartition(route.source, part.partition),
+                    commit=commit,
+                    start=part.start,
+                    end=part.end,
+                    bookmarks=bookmarks,
                 )
         self._by_place = {partition.place: partition for partition in self._partitions.values()}
         # The task that reads the archive and fills the partitions' queues. The first `read` starts it.

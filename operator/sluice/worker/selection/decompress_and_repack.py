@@ -49,7 +49,7 @@ class _Opened(NamedTuple):
     problems: Sequence[ProblemCount]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class BatchOpener:
     """Filters and repacks a partition's batches, for offsets before ``end`` and times in ``[from_ms, to_ms)``.
 

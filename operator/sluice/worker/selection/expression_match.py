@@ -48,7 +48,9 @@ class ExpressionMatcher:
         """``schema``: the schema that values are read by; None: they are any JSON."""
         self._expression = compile_cel(rule.cel)
         framing = Framing.CONFLUENT if rule.framed else Framing.NONE
-        self._versions = compile_versions(schema or Schema(SchemaFormat.JSON_SCHEMA.value, "{}", framing.value))
+        self._versions = compile_versions(
+            schema or Schema(format=SchemaFormat.JSON_SCHEMA.value, definition="{}", framing=framing.value)
+        )
         self._fields = find_named_fields(rule.cel)
         self._on_error = OnError(rule.on_error)
 

@@ -87,7 +87,7 @@ class _Group:
         self.following = following
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PartitionSelection:
     """Wanted records of a partition: offsets before ``end``, timestamps in ``[from_ms, to_ms)``, matching ``rules``.
 
@@ -299,16 +299,16 @@ class PartitionSelection:
         from sluice.worker.selection.decompress_and_repack import BatchOpener  # late, since it loads numpy
 
         return BatchOpener(
-            self.end,
-            self.from_ms,
-            self.to_ms,
-            self.rules,
-            self.max_batch_bytes,
-            self.where,
-            self.source,
-            self.deduplicator,
-            self.routing,
-            self.grain_ms,
+            end=self.end,
+            from_ms=self.from_ms,
+            to_ms=self.to_ms,
+            rules=self.rules,
+            limit=self.max_batch_bytes,
+            where=self.where,
+            source=self.source,
+            deduplicator=self.deduplicator,
+            routing=self.routing,
+            grain_ms=self.grain_ms,
             codecs=self.codecs,
             maximum_rate=self.maximum_rate,
             select=self.select,

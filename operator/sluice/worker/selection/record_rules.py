@@ -101,7 +101,7 @@ class ExpressionRule:
         return cls(value["cel"], value["framed"], OnError(value["on_error"]).value)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class RecordRules:
     """Rules that select records and change them.
 
@@ -207,7 +207,7 @@ def _serialize(value: Any) -> Any:
 NO_RULES: Final = RecordRules()
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class RedriveRoute:
     """Destination of one topic's dead letters.
 

@@ -79,8 +79,8 @@ class OutputBatch:
     def counts(self) -> Counts:
         """Counts to add once the batch is written."""
         return Counts(
-            self.records,
-            len(self.view),
+            records=self.records,
+            bytes=len(self.view),
             filtered=self.filtered,
             superseded=self.superseded,
             present=self.present,

@@ -64,7 +64,9 @@ class PlayedImage:
         return [self._describe_stray(one) for one in self._find_broker(host).strays]
 
     def _describe_stray(self, stray):
-        folder = StrayFolder(stray.name, stray.topic, stray.index, stray.topic_id, stray.size)
+        folder = StrayFolder(
+            name=stray.name, topic=stray.topic, partition=stray.index, topic_id=stray.topic_id, size_bytes=stray.size
+        )
         if StrayEvidence is None:
             return folder
         last = None

@@ -27,7 +27,14 @@ _ROOT_KEY = bytes(range(32))
 _BUCKET = "s3://memory/archive", "https://storage.example", "eu-1", "the storage's CA"
 _ENCRYPTION = "aws:kms:dsse", "alias/kafka"
 """The bucket's policy denies uploads that don't request this encryption and this KMS key."""
-_VAULT = VaultAddress("https://vault.example:8200", "kafka", "keys", "platform", "the CA of Vault", "a token")
+_VAULT = VaultAddress(
+    url="https://vault.example:8200",
+    key_prefix="kafka",
+    mount="keys",
+    namespace="platform",
+    ca="the CA of Vault",
+    token="a token",
+)
 _SECRETS = {
     "bucket": {"AWS_ACCESS_KEY_ID": "writer", "AWS_SECRET_ACCESS_KEY": "a password"},
     "bucket-operator": {"AWS_ACCESS_KEY_ID": "operator", "AWS_SECRET_ACCESS_KEY": "another password"},

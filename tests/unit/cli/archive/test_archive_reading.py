@@ -172,7 +172,7 @@ async def test_missed_tombstones_and_lost_records_are_told(archive):
 
 async def test_what_has_expired_or_is_not_archived_yet_is_told(archive):
     await fill(archive, archive.add_topic("orders"), 3)
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     expired = "orders-0: offsets 0 to 1 have expired from the archive, or were deleted before archiving started\n"
     assert await read_offsets() == (0, [2, 3, 4, 5], "orders-0: the archive starts at offset 2\n")
     assert await read_offsets("--from 0") == await read_offsets("--from 2027-01-01") == (3, [2, 3, 4, 5], expired)
@@ -208,7 +208,7 @@ async def test_points_that_lack_records_or_are_not_exact_are_marked(archive):
         await archive.commit(point=True)
     archive.copy_base(orders, 0, 1, 2)
     await archive.commit(point=True)
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     lines = (await run("--points")).stdout.splitlines()
     assert [line.partition("(")[2] for line in lines] == [
         "may be missing records)",
@@ -227,7 +227,7 @@ async def test_a_point_that_a_wrong_clock_dated_in_the_future_is_not_exact_for_t
         if jump_ms < 0:
             archive.copy_base(orders, 0, 0, 1)
         await archive.commit(point=True)
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     for flags, expected in (("", [(2, False), (3, True)]), (" --to 2027-01-02", [(3, True)])):
         points = map(json.loads, (await run(f"--points --json{flags}")).stdout.splitlines())
         assert [(point["commit"], point["exact"]) for point in points] == expected
@@ -241,7 +241,7 @@ async def test_a_base_that_may_lack_the_tombstones_of_earlier_records_is_told(ar
         archive.now_ms += 2 * 86_400_000
         archive.copy_base(orders, 0, first, end, without=without)
         await archive.commit(point=True)
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     code, offsets, told = await read_offsets()
     assert (code, offsets) == (3, [0, 1, 3])
     assert "orders-0: offsets 1 to 3 come from a copy of the partition that was archived later" in told

@@ -46,7 +46,7 @@ async def test_a_topic_is_refused_before_kafka_is_asked(monkeypatch, tmp_path, s
         yield Connected(SimpleNamespace(get=get_nothing), "shop", None, place, "orders")
 
     async def find_another_version(*_):
-        return RecordSchemas(Schema("Avro", '"int"', "Confluent", 7))
+        return RecordSchemas(Schema(format="Avro", definition='"int"', framing="Confluent", schema_id=7))
 
     monkeypatch.setattr(record_produce, "connect", connect)
     if spec.get("schema") == REGISTERED:

@@ -24,27 +24,29 @@ START, HOUR = 1_700_000_000_000, 3_600_000
 def make_timeline(width: int, length_ms: int, *marks: TimelineMark) -> TopicTimeline:
     edges = choose_edges({}, START, START + length_ms, width - MARGIN)
     counts = [123_456_789, *[0] * (len(edges) - 3), 1]
-    return TopicTimeline("orders", "me", edges, counts, "lookup", True, marks, [])
+    return TopicTimeline(
+        topic="orders", identity="me", edges=edges, counts=counts, method="lookup", complete=True, marks=marks, notes=[]
+    )
 
 
 @pytest.mark.parametrize("width", [20, 33, 80, 200])
 @pytest.mark.parametrize("length_ms", [5000, HOUR, 50 * HOUR, 20_000 * HOUR])
 def test_the_picture_fits_the_terminal_and_shows_a_single_record_beside_millions(width: int, length_ms: int) -> None:
-    mark = TimelineMark("group", "g" * 300, "at the end", None, None, "after")
+    mark = TimelineMark(kind="group", name="g" * 300, detail="at the end", start_ms=None, end_ms=None, outside="after")
     lines = draw_timeline(make_timeline(width, length_ms, mark), width, "utf-8").splitlines()
     assert max(map(len, lines)) <= width
     assert [line for line in lines if "│" in line][-1].endswith("▁")
 
 
 def test_a_mark_stands_under_the_bar_of_its_time() -> None:
-    mark = TimelineMark("group", "g", "", START + 50 * HOUR - 1, START + 50 * HOUR - 1)
+    mark = TimelineMark(kind="group", name="g", detail="", start_ms=START + 50 * HOUR - 1, end_ms=START + 50 * HOUR - 1)
     lines = draw_timeline(make_timeline(80, 50 * HOUR, mark), 80, "utf-8").splitlines()
     bars, marked = [line for line in lines if "│" in line][-1], next(line for line in lines if "●" in line)
     assert marked.index("●") == bars.index("▁")
 
 
 def test_without_utf8_the_picture_is_ascii_and_a_name_cannot_steer_the_terminal() -> None:
-    mark = TimelineMark("group", "grüße\x1b[2J", "", START, START + HOUR)
+    mark = TimelineMark(kind="group", name="grüße\x1b[2J", detail="", start_ms=START, end_ms=START + HOUR)
     text = draw_timeline(make_timeline(80, 2 * HOUR, mark), 80, "latin-1")
     assert text.isascii()
     assert "\x1b" not in text
@@ -52,7 +54,10 @@ def test_without_utf8_the_picture_is_ascii_and_a_name_cannot_steer_the_terminal(
 
 
 def test_marks_that_are_left_out_are_counted() -> None:
-    marks = [TimelineMark("snapshot", f"s{number}", "", START, START) for number in range(10)]
+    marks = [
+        TimelineMark(kind="snapshot", name=f"s{number}", detail="", start_ms=START, end_ms=START)
+        for number in range(10)
+    ]
     text = draw_timeline(make_timeline(80, HOUR, *marks), 80, "utf-8")
     assert "s9" in text
     assert "and 4 more snapshots" in text

@@ -132,7 +132,13 @@ async def test_partitions_that_take_no_writes_are_counted_by_the_nodes_that_answ
 def test_people_read_what_is_wrong_since_when_and_what_to_do() -> None:
     since = NOW - timedelta(hours=3)
     one = DoctorFinding(
-        Severity.ERROR, Key("Node", "", "m"), "NodeNotReady", "silent", "its pods", "kubectl describe", since
+        severity=Severity.ERROR,
+        about=Key("Node", "", "m"),
+        reason="NodeNotReady",
+        what="silent",
+        blocks="its pods",
+        next="kubectl describe",
+        since=since,
     )
     text = describe_diagnosis(KEY, [one], NOW)
     assert text.startswith("MessagingCluster demo/kafka: something is wrong\n")
@@ -142,7 +148,9 @@ def test_people_read_what_is_wrong_since_when_and_what_to_do() -> None:
 
 
 def test_programs_read_the_same() -> None:
-    one = DoctorFinding(Severity.NOTE, KEY, "Rolling", "w", "b", "kubectl", None)
+    one = DoctorFinding(
+        severity=Severity.NOTE, about=KEY, reason="Rolling", what="w", blocks="b", next="kubectl", since=None
+    )
     assert diagnosis_document(KEY, [one], NOW) == {
         "cluster": {"namespace": "demo", "name": "kafka"},
         "at": "2026-11-25T12:00:00Z",

@@ -24,7 +24,18 @@ def test_what_flags_do_not_say_is_not_in_the_manifest() -> None:
 
 
 def test_what_flags_say_is() -> None:
-    asked = ReplayFlags("february", "kafka/demo", "departures", "again", "5", "9", True, "two", 3, True)
+    asked = ReplayFlags(
+        name="february",
+        cluster="kafka/demo",
+        source="departures",
+        target="again",
+        start="5",
+        end="9",
+        dry_run=True,
+        run_id="two",
+        parallelism=3,
+        accept_reordering=True,
+    )
     spec = replay_manifest(asked)["spec"]
     assert spec["clusterRef"] == {"name": "demo", "namespace": "kafka"}
     assert spec["source"]["range"] == {"from": {"offset": 5}, "to": {"offset": 9}}
@@ -110,7 +121,14 @@ def test_a_replay_that_cannot_be_is_not_sent(asked: ReplayFlags, sentence: str) 
 
 
 REDRIVE = ReplayFlags(
-    "again", "demo", "orders-dlq", None, None, None, redrive="Connect", topics=("orders", "payments=payments-again")
+    name="again",
+    cluster="demo",
+    source="orders-dlq",
+    target=None,
+    start=None,
+    end=None,
+    redrive="Connect",
+    topics=("orders", "payments=payments-again"),
 )
 
 
@@ -206,9 +224,16 @@ def test_flags_for_what_is_left_out_for_other_records() -> None:
 
 
 def test_a_pace_is_said_by_flags() -> None:
-    asked = ReplayFlags("slow", "demo", "a", "b", None, None, records_per_second=100)
+    asked = ReplayFlags(
+        name="slow", cluster="demo", source="a", target="b", start=None, end=None, records_per_second=100
+    )
     assert replay_manifest(asked)["spec"]["pace"] == {"recordsPerSecond": 100}
-    assert "pace" not in replay_manifest(ReplayFlags("fast", "demo", "a", "b", None, None))["spec"]
+    assert (
+        "pace"
+        not in replay_manifest(ReplayFlags(name="fast", cluster="demo", source="a", target="b", start=None, end=None))[
+            "spec"
+        ]
+    )
 
 
 def test_flags_say_how_values_are_migrated() -> None:

@@ -93,7 +93,11 @@ class Operator:
             plan["warnings"] = [*plan.get("warnings", ()), *self.warnings]
             return {"phase": "Planned", "plan": plan}
         place = TopicPartition("sales", 0)
-        topics = {"sales": TopicDescription("sales", "id", (PartitionDescription(0, 0, 0, (0,), (0,)),))}
+        topics = {
+            "sales": TopicDescription(
+                "sales", "id", (PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)),)
+            )
+        }
         bounds = {place: PartitionBounds(0, self.end, self.end, at_time=TimeStart(700))}
         group = GroupDescription("shop", "Empty", "consumer", 0)
         committed = {place: 400}
@@ -101,7 +105,7 @@ class Operator:
             other = TopicPartition("returns", 0)
             topics["returns"] = replace(topics["sales"], name="returns", id="other")
             bounds[other], committed[other] = bounds[place], self.end
-        observed = RewindInput(group, (), committed, topics, bounds)
+        observed = RewindInput(group=group, members=(), positions=committed, topics=topics, bounds=bounds)
         plan_ = plan_rewind(Rewind.model_validate(spec["rewind"]), "look", observed, NOW).plan
         assert plan_ is not None
         further = [ReplayWarning(WarningCode.UNCLASSIFIED, text) for text in self.warnings]
@@ -475,7 +479,11 @@ def test_the_refusal_of_a_dry_run_names_the_flags_of_its_remedy(operator: Operat
 
 def test_a_target_with_too_few_partitions_is_refused_with_the_flag_once(operator: Operator) -> None:
     def topic(count: int) -> TopicDescription:
-        return TopicDescription("t", "id", tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in range(count)))
+        return TopicDescription(
+            "t",
+            "id",
+            tuple(PartitionDescription(id=n, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)) for n in range(count)),
+        )
 
     operator.obstacle = ("Refused", "Refused", explain_refused_target(Target(topic="t"), [0, 1], topic(2), topic(1)))
     output = run(f"{COPY} Earliest --dry-run").stderr

@@ -51,8 +51,16 @@ async def commit(world, *, point=True, root_key=None, skew=timedelta(), **fields
     catalog = (await open_bucket(world, root_key)).catalog
     head, timeline, now = catalog.head, catalog.amendments.timelines[-1], int((world.now + skew).timestamp() * 1000)
     number = head.number + 1 if head else 1
-    new = ArchiveCommit(number, head.digest if head else "", "w", now, timeline.number, timeline.kafka_id, **fields)
-    taken = replace(RestorePoint(now, (), {}), **(point if isinstance(point, dict) else {}))
+    new = ArchiveCommit(
+        number=number,
+        previous=head.digest if head else "",
+        writer="w",
+        time_ms=now,
+        timeline=timeline.number,
+        kafka_id=timeline.kafka_id,
+        **fields,
+    )
+    taken = replace(RestorePoint(time_ms=now, topics=(), groups={}), **(point if isinstance(point, dict) else {}))
     points = {"point": taken, "point_commit": number} if point else {"point_commit": head.point_commit}
     return await catalog.commit_chain.append(replace(new, **points))
 

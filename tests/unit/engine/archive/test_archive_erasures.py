@@ -244,7 +244,7 @@ async def test_a_record_that_has_just_expired_is_unreadable_by_the_certificates_
     orders = world.writer.add_topic("orders")
     world.writer.append(orders, 0, [(KEY, b"ann")])
     world.chunks = (await commit(world)).chunks
-    await world.writer.catalog.amend(ArchiveExpiry((await commit(world)).number))
+    await world.writer.catalog.amend(ArchiveExpiry(first_commit=(await commit(world)).number))
     await world.writer.erase(orders, KEY)
     await finish_day(world)
     await await_destruction(world)
@@ -253,7 +253,7 @@ async def test_a_record_that_has_just_expired_is_unreadable_by_the_certificates_
 
 async def test_an_earlier_topic_that_has_expired_with_its_name_is_unreadable_by_that_date_too():
     world = await make_world(**VAULT)
-    await world.writer.catalog.amend(ArchiveExpiry(world.writer.head.number))
+    await world.writer.catalog.amend(ArchiveExpiry(first_commit=world.writer.head.number))
     assert [topic.topic_id for topic in await world.writer.catalog.topics()] == [world.live]
     await erase(world)
     await finish_day(world)

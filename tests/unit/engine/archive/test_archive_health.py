@@ -24,7 +24,7 @@ async def hold_back(world, archive, since, minutes):
     """Commit a point, some minutes after ``since``, that has ``sink-0`` only as of then."""
     world.now = since + timedelta(minutes=minutes)
     point = {
-        "topics": [TopicAtPoint("id", "sink", 3, {}, [0], [5])],
+        "topics": [TopicAtPoint(topic_id="id", name="sink", replicas=3, config={}, starts=[0], ends=[5])],
         "held_back": {SINK: int(since.timestamp() * 1000)},
     }
     await commit(world, point=point, names={"id": "sink"}, stuck={SINK: WAITS})

@@ -91,7 +91,7 @@ async def test_a_users_topic_with_two_underscores_is_taken_up_after_an_upgrade(w
 
 def test_the_names_in_a_status_fit_into_an_object():
     names = {str(number): f"{number:0249}" for number in range(8000)}
-    fields = topic_selection.ArchiveSelection(names, {}).list_for_status()
+    fields = topic_selection.ArchiveSelection(names=names, left_out={}).list_for_status()
     assert (fields["topics"], len(fields["topic_names"])) == (8000, 1984)
 
 
@@ -105,7 +105,9 @@ def test_the_keys_of_the_topics_that_stay_selected_fit_into_a_secret(selected, o
     names = {
         at: f"team-{n % 200}.orders-{n}{chance.randbytes(random_bytes).hex()}" for n, at in enumerate(ids[:selected])
     }
-    fitting = writer_capacity.leave_out_excess_topics(topic_selection.ArchiveSelection(names, {}, ids), ())
+    fitting = writer_capacity.leave_out_excess_topics(
+        topic_selection.ArchiveSelection(names=names, left_out={}, all_ids=ids), ()
+    )
     days = [f"2027-01-0{1 + day}" for day in range(writer_capacity.count_key_days(fitting))]
     keys = {KeyId(topic_id, day): chance.randbytes(32) for topic_id in fitting.names for day in days}
     places = [PartitionId(topic_id, number) for topic_id in list(fitting.names)[:1000] for number in range(5)]

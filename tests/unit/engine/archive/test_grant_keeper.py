@@ -42,10 +42,17 @@ def workers(world):
     owner = world.context.index.resource(world.put("Topic", "orders", {"partitions": 1}))
     kind, clusters = (
         WorkerKind("Topic", "replay", lambda one: str(one.key)),
-        [WorkerCluster(owner.spec.cluster_ref, ())],
+        [WorkerCluster(cluster=owner.spec.cluster_ref, reads=())],
     )
     return WorkerSet(
-        kind, owner, clusters, has_started=True, template=None, backoff_limit=3, quota=None, reads_archive=True
+        kind=kind,
+        owner=owner,
+        clusters=clusters,
+        has_started=True,
+        template=None,
+        backoff_limit=3,
+        quota=None,
+        reads_archive=True,
     )
 
 

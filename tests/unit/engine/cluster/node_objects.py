@@ -14,7 +14,7 @@ from sluice.manifests.statefulset import NodeFileSources, node_stateful_set
 
 NOW = datetime(2026, 12, 23, tzinfo=UTC)
 POOL = NodePool(name="nodes", roles=[Role.BROKER, Role.CONTROLLER], replicas=3, storage=Storage(size="1Gi"))
-NODES = [Node("demo", "here", POOL, number) for number in range(3)]
+NODES = [Node(cluster="demo", namespace="here", pool=POOL, id=number) for number in range(3)]
 
 
 def make_stateful_set(node: Node, *, image: str = "kafka:1", asked: str = "spec", release: str = "1") -> dict[str, Any]:

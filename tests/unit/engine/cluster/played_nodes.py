@@ -58,7 +58,11 @@ class FixedKeyNodes:
     def __init__(self, world: World) -> None:
         self.world = world
         world.store(make_cluster_body(nodePools=POOLS))
-        self.nodes = [Node("demo", "ns", pool, id) for pool in CLUSTER.spec.node_pools or () for id in range(3)]
+        self.nodes = [
+            Node(cluster="demo", namespace="ns", pool=pool, id=id)
+            for pool in CLUSTER.spec.node_pools or ()
+            for id in range(3)
+        ]
         self.runs: dict[int, MutableBody] = {}
 
     async def make_files(self) -> dict[int, MutableBody]:
@@ -142,7 +146,11 @@ class ReloadingNodes:
         self.world.kubernetes.before_write = self._spend_write
         self.annotations: dict[str, str] = {}
         self.view = KeysView()
-        self.nodes = [Node("demo", "ns", pool, id) for pool in self.cluster.spec.node_pools or () for id in range(2)]
+        self.nodes = [
+            Node(cluster="demo", namespace="ns", pool=pool, id=id)
+            for pool in self.cluster.spec.node_pools or ()
+            for id in range(2)
+        ]
         self.loaded: dict[int, Files] = {}
         self.started: dict[int, MutableBody] = {}
         self.deaf: set[int] = set()
@@ -168,7 +176,17 @@ class ReloadingNodes:
         """One reconciliation, then reloads and one restart at most. True if all is done."""
         objects = await load_objects(self.world, self.cluster)
         keys = node_keys(
-            self.world.context, objects, ClusterIdentity("id", {}, {}, "", "4.4.0", "4.4.0"), self.shake_hands
+            self.world.context,
+            objects,
+            ClusterIdentity(
+                cluster_id="id",
+                pools={},
+                directories={},
+                initial_controllers="",
+                format_version="4.4.0",
+                version="4.4.0",
+            ),
+            self.shake_hands,
         )
         await keys.ensure_authorities()
         wanted = await keys.ensure_tls_secrets(self.nodes, {}, [])

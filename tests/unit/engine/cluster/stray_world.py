@@ -22,7 +22,15 @@ from tests.unit.engine.cluster.clusters import POOL, load_objects
 from tests.unit.engine.cluster.played_supervisors import PlayedSupervisors
 from tests.unit.engine.world import CLUSTER, World
 
-IDENTITY = ClusterIdentity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
+IDENTITY = ClusterIdentity(
+    cluster_id="c",
+    pools={},
+    directories={},
+    initial_controllers="",
+    format_version="4.4.0",
+    version="4.4.0",
+    bootstrapped=True,
+)
 
 
 def make_stray_world():
@@ -43,7 +51,14 @@ def leave_folder(world, topic, index, record="a record"):
     partition = world.kafka.find_partition(topic, index)
     batch = partition.batches[-1]
     evidence = StrayEvidence(StrayBatch(batch.last, batch.size, batch.encode()[:61]), topic_deleted=False)
-    return StrayFolder(f"{topic}-{index}.{batch.last:032x}-stray", topic, index, partition.topic.id, 1024, evidence)
+    return StrayFolder(
+        name=f"{topic}-{index}.{batch.last:032x}-stray",
+        topic=topic,
+        partition=index,
+        topic_id=partition.topic.id,
+        size_bytes=1024,
+        evidence=evidence,
+    )
 
 
 def start_log_again(world, topic, index):
@@ -55,13 +70,22 @@ def start_log_again(world, topic, index):
 async def reconcile(world, *, full=False, returns=False):
     """The cleaner's step. ``full``: broker 2 waits for room. ``returns``: it was replaced, and the mover follows."""
     cluster = world.resource(CLUSTER)
-    nodes = [Node(CLUSTER.name, CLUSTER.namespace, cluster.spec.node_pools[0], number) for number in range(3)]
-    states = [NodeState(node.id, node.name, True, True, NodeHealth.READY, disk_fails=full) for node in nodes]
-    view = NodesView({}, [UpgradeNode(state) for state in states])
-    desired, transfers = DesiredNodes(nodes, {}, Addresses({}, {}, {})), {2: Transfer.REPLACED} if returns else {}
-    observed = ObservedCluster(IDENTITY, "4.4.0", desired, view, transfers=transfers)
-    kafka = KafkaView(IDENTITY, description=await (await world.admin()).describe_cluster())
-    decided = NodeDecision(NodesUpToDate(), view)
+    nodes = [
+        Node(cluster=CLUSTER.name, namespace=CLUSTER.namespace, pool=cluster.spec.node_pools[0], id=number)
+        for number in range(3)
+    ]
+    states = [
+        NodeState(id=node.id, name=node.name, controller=True, broker=True, health=NodeHealth.READY, disk_fails=full)
+        for node in nodes
+    ]
+    view = NodesView(bodies={}, members=[UpgradeNode(node=state) for state in states])
+    desired, transfers = (
+        DesiredNodes(nodes=nodes, stateful_sets={}, addresses=Addresses(advertised={}, bootstrap={}, hosts={})),
+        {2: Transfer.REPLACED} if returns else {},
+    )
+    observed = ObservedCluster(identity=IDENTITY, version="4.4.0", desired=desired, view=view, transfers=transfers)
+    kafka = KafkaView(identity=IDENTITY, description=await (await world.admin()).describe_cluster())
+    decided = NodeDecision(step=NodesUpToDate(), view=view)
     strays = await world.cleaner.advance(cluster, observed, kafka, decided)
     world.merge(CLUSTER, {"status": {"strayFolders": [entry.manifest() for entry in strays.entries]}})
     if returns:

@@ -79,7 +79,11 @@ async def test_a_rollback_counts_only_the_nodes_that_it_restarts(world, stale, s
     ]
     upgrade = UpgradeStatus(phase=UpgradePhase.ROLLING_BACK, target="t", what="a change", started_at="")
     view = replace(report.decided.view, members=members, upgrade=upgrade)
-    assert replace(report, decided=NodeDecision(RestartWait(["a pod"], False), view)).progress()[1].startswith(start)
+    assert (
+        replace(report, decided=NodeDecision(step=RestartWait(["a pod"], False), view=view))
+        .progress()[1]
+        .startswith(start)
+    )
 
 
 async def test_each_problem_starts_a_sentence(world):
@@ -114,7 +118,7 @@ async def test_a_cluster_of_one_node_doesnt_count_its_nodes(world):
     members = [replace(one, why_target="a change") for one in report.decided.view.members]
     upgrade = UpgradeStatus(phase=UpgradePhase.PROGRESSING, target="t", what="a change", started_at="")
     view = replace(report.decided.view, members=members, upgrade=upgrade)
-    _, message = replace(report, decided=NodeDecision(RestartWait(["a pod"], False), view)).progress()
+    _, message = replace(report, decided=NodeDecision(step=RestartWait(["a pod"], False), view=view)).progress()
     assert message.startswith("the only node is still to be restarted")
 
 

@@ -31,7 +31,10 @@ async def test_an_old_controller_goes_only_when_the_new_one_of_the_spec_exists(
         votes=SimpleNamespace(quorum=quorum("0 1 2 5" if created else "0 1 2")),
         identity=SimpleNamespace(format_version="4.4.0"),
     )
-    assert observe_departure(await load(world, *previous), desired, kafka, NodesView({}, [])).why_kept(2) == why
+    assert (
+        observe_departure(await load(world, *previous), desired, kafka, NodesView(bodies={}, members=[])).why_kept(2)
+        == why
+    )
 
 
 async def test_a_vote_that_was_given_though_its_request_timed_out_counts_for_restarts() -> None:

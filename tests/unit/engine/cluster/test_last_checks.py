@@ -36,7 +36,7 @@ async def request_deletion_of_folders():
 
 
 async def carry_out_request(world):
-    kafka = KafkaView(IDENTITY, description=await (await world.admin()).describe_cluster())
+    kafka = KafkaView(identity=IDENTITY, description=await (await world.admin()).describe_cluster())
     await delete_requested_strays(world.context, world.resource(CLUSTER), kafka, lambda _: None)
 
 

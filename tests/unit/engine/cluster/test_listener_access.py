@@ -124,7 +124,7 @@ async def test_workers_wait_for_a_listener_with_tls(world, listener, words):
     entry = {"name": "password", "bootstrapServers": "host:9095", "authentication": "SCRAM-SHA-512", "tls": False}
     world.store(make_cluster_body(listeners=[listener], status={"listeners": [entry]}))
     workers = SimpleNamespace(
-        clusters=[WorkerCluster(ClusterReference(name="demo"), reads=())],
+        clusters=[WorkerCluster(cluster=ClusterReference(name="demo"), reads=())],
         owner=SimpleNamespace(namespace="ns"),
         kind=SimpleNamespace(noun="replay"),
     )

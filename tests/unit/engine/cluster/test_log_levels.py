@@ -25,7 +25,7 @@ DEBUG = {"kafka.authorizer.logger": "DEBUG"}
 
 @pytest.fixture(autouse=True)
 def stub_admin_client(world, monkeypatch):
-    admin = SimpleNamespace(settings=ConnectionSettings(("demo:9091",)))
+    admin = SimpleNamespace(settings=ConnectionSettings(bootstrap_servers=("demo:9091",)))
     monkeypatch.setattr(world.context.clusters, "admin_of", AsyncMock(return_value=admin))
 
 
@@ -88,7 +88,7 @@ async def test_a_node_with_an_older_image_is_reported_also_by_the_doctor(world):
     found = await check(world, observed, {BROKER: {"root": "INFO"}, CONTROLLER: load_file(world)})
     assert (found.status, found.reason) == ("False", "LogLevelsIgnored")
     assert found.message.startswith("node demo-b-100 ignores spec.logging.levels")
-    findings = diagnose_cluster(ClusterFacts(DEMO, world.get(DEMO)), world.now)
+    findings = diagnose_cluster(ClusterFacts(key=DEMO, cluster=world.get(DEMO)), world.now)
     assert [one.severity.label for one in findings if one.reason == "LogLevelsIgnored"] == ["warning"]
 
 

@@ -56,7 +56,7 @@ class StartingBroker:
         objects = objects_of(make_stateful_set(self.node), pod)
         objects.recoveries = await self.watches.observe(objects)
         (state,) = node_states(objects, [self.node], {self.node.id: make_stateful_set(self.node)}, {}, self.now)
-        return add_leftover_nodes(objects, NodesView({}, [UpgradeNode(state)]), self.now).nodes[0]
+        return add_leftover_nodes(objects, NodesView(bodies={}, members=[UpgradeNode(node=state)]), self.now).nodes[0]
 
 
 async def test_a_broker_recovers_for_as_long_as_the_numbers_change_and_then_hangs():
@@ -114,7 +114,9 @@ async def test_a_broker_that_the_startup_probe_has_killed_is_stuck_so_that_a_lon
 
 async def test_a_pool_sets_the_time_of_the_startup_probe():
     node = NODES[0]
-    patient = type(node)("demo", "here", node.pool.model_copy(update={"startup_timeout_seconds": 36_000}), 0)
+    patient = type(node)(
+        cluster="demo", namespace="here", pool=node.pool.model_copy(update={"startup_timeout_seconds": 36_000}), id=0
+    )
     probes = [
         make_stateful_set(each)["spec"]["template"]["spec"]["containers"][0]["startupProbe"] for each in (node, patient)
     ]
@@ -133,7 +135,10 @@ def test_no_replacement_begins_for_a_broker_that_recovers(recovering, transfer, 
     away = away.model_copy(update={"away_since": format_time(long_ago), "transfer": transfer})
     cluster = Mock(spec=["spec", "status"])
     cluster.spec.failover, cluster.status.nodes = None, [away]
-    serving = UpgradeNode(NodeState(0, "demo-nodes-0", True, True, NodeHealth.READY), ready_since=long_ago)
+    serving = UpgradeNode(
+        node=NodeState(id=0, name="demo-nodes-0", controller=True, broker=True, health=NodeHealth.READY),
+        ready_since=long_ago,
+    )
     observed = Mock(view=Mock(members=[serving]), desired=Mock(broker_ids={0, 1}, leaving=set()))
     objects = objects_of()
     objects.recoveries = {away.name: RecoveryProgress(NOW - timedelta(minutes=5), LogRecovery(9, 9), recovering)}

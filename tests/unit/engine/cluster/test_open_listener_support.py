@@ -26,7 +26,7 @@ OPEN = {"name": "plain", "port": 9092, "tls": False, "authentication": "None", "
 
 @pytest.fixture(autouse=True)
 def stub_admin_client(world, monkeypatch):
-    admin = SimpleNamespace(settings=ConnectionSettings(("demo:9091",)))
+    admin = SimpleNamespace(settings=ConnectionSettings(bootstrap_servers=("demo:9091",)))
     monkeypatch.setattr(world.context.clusters, "admin_of", AsyncMock(return_value=admin))
 
 
@@ -70,7 +70,7 @@ async def test_a_cluster_without_an_open_listener_has_no_condition_and_no_permis
 async def test_a_controller_with_older_classes_is_waited_for_and_reported_by_the_doctor(world, observed):
     assert await check(world, observed, {BROKER: NEW, CONTROLLER: OLD}) == ["False"]
     assert "waiting for node demo-n-0 to restart with spec.keys" in obstacle(world)
-    findings = diagnose_cluster(ClusterFacts(DEMO, world.get(DEMO)), world.now)
+    findings = diagnose_cluster(ClusterFacts(key=DEMO, cluster=world.get(DEMO)), world.now)
     assert [one.severity.label for one in findings if one.reason == "OpenListenersPending"] == ["warning"]
 
     assert await check(world, observed, {BROKER: NEW, CONTROLLER: NEW}) == ["True"]

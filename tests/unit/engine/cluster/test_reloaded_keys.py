@@ -364,7 +364,12 @@ async def test_a_secret_of_somebody_else_does_not_make_a_cluster_without_spec_ke
     world.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "demo-cluster-issuer"}})
     objects = await load_objects(world, CLUSTER)
     assert not node_keys(
-        world.context, objects, ClusterIdentity("id", {}, {}, "", "4.4.0", "4.4.0"), shake_hands
+        world.context,
+        objects,
+        ClusterIdentity(
+            cluster_id="id", pools={}, directories={}, initial_controllers="", format_version="4.4.0", version="4.4.0"
+        ),
+        shake_hands,
     ).reloads
 
 
@@ -382,7 +387,9 @@ async def test_a_provided_certificate_is_listed_if_it_expires_before_those_that_
     keys = node_keys(
         world.context,
         await load_objects(world, nodes.cluster),
-        ClusterIdentity("id", {}, {}, "", "4.4.0", "4.4.0"),
+        ClusterIdentity(
+            cluster_id="id", pools={}, directories={}, initial_controllers="", format_version="4.4.0", version="4.4.0"
+        ),
         nodes.shake_hands,
     )
     await keys.ensure_authorities()

@@ -33,7 +33,7 @@ async def check(world, pools, machines, monitor=None):
     admin = world.connect()
     voters = tuple(QuorumReplica(node.id, "", 0, 0, 0) for node in nodes if node.is_controller)
     kafka = KafkaView(
-        observed.identity,
+        identity=observed.identity,
         description=await admin.describe_cluster(),
         snapshot=KafkaSnapshot(admin),
         votes=VoterState(QuorumDescription(0, 1, 0, voters, ())),
@@ -48,7 +48,7 @@ async def check(world, pools, machines, monitor=None):
 
 def ask_doctor(world):
     bodies = {kind: world.kubernetes.list(kind) for kind in ("Pod", "Node")}
-    facts = ClusterFacts(DEMO, world.get(DEMO), pods=bodies["Pod"], machines=bodies["Node"])
+    facts = ClusterFacts(key=DEMO, cluster=world.get(DEMO), pods=bodies["Pod"], machines=bodies["Node"])
     return {finding.reason: finding.severity.label for finding in diagnose_cluster(facts, world.now)}
 
 
@@ -157,7 +157,7 @@ async def test_a_broker_without_a_rack_counts_for_the_zone_of_its_machine(world)
 async def test_a_moving_partition_counts_with_the_replicas_that_it_will_have(world):
     add_topic(world, "orders", (0, 1, 2))
     topics = (await world.connect().describe_topics()).values()
-    brokers = PlacementBrokers(frozenset(range(4)), frozenset(), dict(enumerate("aabc")))
+    brokers = PlacementBrokers(staying=frozenset(range(4)), serving=frozenset(), racks=dict(enumerate("aabc")))
     move = Reassignment(replicas=(0, 1, 2), adding=(1,), removing=(0,))
     assert count_narrow_partitions(topics, {}, brokers) == {"orders": 1}
     assert count_narrow_partitions(topics, {TopicPartition("orders", 0): move}, brokers) == {}

@@ -27,7 +27,15 @@ from tests.unit.engine.cluster.clusters import POOL
 from tests.unit.engine.cluster.played_supervisors import PlayedSupervisors
 from tests.unit.engine.world import CLUSTER, World
 
-IDENTITY = ClusterIdentity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
+IDENTITY = ClusterIdentity(
+    cluster_id="c",
+    pools={},
+    directories={},
+    initial_controllers="",
+    format_version="4.4.0",
+    version="4.4.0",
+    bootstrapped=True,
+)
 FIRST, SECOND, THIRD = (f"orders-{partition}.{'a' * 32}-stray" for partition in range(3))
 
 
@@ -37,7 +45,10 @@ def world():
     world = World()
     world.merge(CLUSTER, {"spec": {"external": None, "nodePools": [POOL | {"replicas": 3}]}})
     world.start_nodes()
-    folders = [StrayFolder(name, "orders", number, "id", 1024) for number, name in enumerate((FIRST, SECOND, THIRD))]
+    folders = [
+        StrayFolder(name=name, topic="orders", partition=number, topic_id="id", size_bytes=1024)
+        for number, name in enumerate((FIRST, SECOND, THIRD))
+    ]
     world.disks = world.context.supervisors = PlayedSupervisors(folders)
     return world
 
@@ -53,7 +64,7 @@ def request(world, *folders, broker=2):
 
 
 async def reconcile(world):
-    kafka = KafkaView(IDENTITY, description=await (await world.admin()).describe_cluster())
+    kafka = KafkaView(identity=IDENTITY, description=await (await world.admin()).describe_cluster())
     await delete_requested_strays(world.context, world.resource(CLUSTER), kafka, lambda _: None)
     return world.status(CLUSTER).get("strayDeletion", {})
 

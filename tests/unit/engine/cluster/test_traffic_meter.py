@@ -28,7 +28,11 @@ class ExpiringLog:
         self.now += timedelta(seconds=seconds)
 
     async def topics(self) -> dict[str, TopicDescription]:
-        return {"orders": TopicDescription("orders", "id", (PartitionDescription(0, 0, 1, (0,), (0,)),))}
+        return {
+            "orders": TopicDescription(
+                "orders", "id", (PartitionDescription(id=0, leader=0, leader_epoch=1, replicas=(0,), isr=(0,)),)
+            )
+        }
 
     async def each_earliest_offset(self, *_: object) -> SimpleNamespace:
         return SimpleNamespace(found={PARTITION: self.start})
@@ -63,7 +67,10 @@ class LargeCluster:
         self.all_requested = asyncio.Event()
 
     async def topics(self) -> dict[str, TopicDescription]:
-        partitions = tuple(PartitionDescription(number, number % 3, 1, (0, 1, 2), (0, 1, 2)) for number in range(6_000))
+        partitions = tuple(
+            PartitionDescription(id=number, leader=number % 3, leader_epoch=1, replicas=(0, 1, 2), isr=(0, 1, 2))
+            for number in range(6_000)
+        )
         return {name: TopicDescription(name, name, partitions) for name in ("refunds", "orders")}
 
     async def each_latest_offset(self, places, _) -> SimpleNamespace:

@@ -140,8 +140,8 @@ def list_certificates(world):
 async def record_replay(world, name, target, **more):
     """Have the audit log say that a replay has copied records of the topic."""
     detail = {"source": {"topic": TOPIC}, "target": {"topic": target}, **more}
-    common = f"{world.now:%FT%TZ}", f"ns/{name}", name, name, "hash"
-    facts = [AuditRecord(fact, *common, detail=detail) for fact in (AuditFact.PLANNED, AuditFact.STARTED)]
+    common = {"at": f"{world.now:%FT%TZ}", "job": f"ns/{name}", "uid": name, "run": name, "plan_hash": "hash"}
+    facts = [AuditRecord(fact=fact, **common, detail=detail) for fact in (AuditFact.PLANNED, AuditFact.STARTED)]
     await AuditLog(await world.admin(), lambda: None).write(facts)
 
 

@@ -17,7 +17,13 @@ def add_rewind(world: World, to: Mapping[TopicPartition, int], state: str = "com
     """Enter a Rewind that no scan has seen."""
     moves = tuple(PositionMove(place, 0, offset) for place, offset in to.items())
     plan = RewindPlan(
-        other.get("group", "g"), world.now, "s", moves, {"a": other.get("topic_id", world.kafka.topics["a"].id)}
+        group=other.get("group", "g"),
+        planned_at=world.now,
+        snapshot="s",
+        moves=moves,
+        topic_ids={"a": other.get("topic_id", world.kafka.topics["a"].id)},
     )
-    entry = RewindEntry("ns/r", RewindState(state), "2", plan, other.get("at", format_time(world.now)))
+    entry = RewindEntry(
+        key="ns/r", state=RewindState(state), uid="2", plan=plan, at=other.get("at", format_time(world.now))
+    )
     add_to_ledger(world, f"{state}:ns/r", entry.to_json())

@@ -43,10 +43,10 @@ async def step(world: World, *, read_only: bool = False, cluster_id: str = "one"
     group, cluster = (world.context.index.resource(one) for one in (key, CLUSTER))
     assert group is not None
     assert cluster is not None
-    scan = GroupScan(world.context, [group])
+    scan = GroupScan(context=world.context, resources=[group])
     scan.cluster, scan.cluster_id, scan.admin, scan.read_only = cluster, cluster_id, await world.admin(), read_only
     scan.now, scan.topics, scan.ends = NOW, await scan.admin.describe_topics(["a"]), {}
-    scan.observed = {key: ObservedGroup(group, "g", {}, {}, None, None)}
+    scan.observed = {key: ObservedGroup(group=group, id="g", committed={}, lags={}, verdict=None, membership=None)}
     report = (await ShareSettingsStep(world.context).run(scan))[key]
     if not isinstance(report, StepReport):
         return report

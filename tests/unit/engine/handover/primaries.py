@@ -15,7 +15,9 @@ from tests.unit.engine.restore.restores import pass_time
 from tests.unit.engine.world import CLUSTER, SLUICE, in_background
 
 ARCHIVE = Key("Archive", CLUSTER.namespace, "main")
-REQUEST = PromotionRequest("4f1c", PromotionMode.SWITCHOVER, "west-id", "kafka/west", 0, requested_by="ann")
+REQUEST = PromotionRequest(
+    id="4f1c", mode=PromotionMode.SWITCHOVER, kafka_id="west-id", cluster="kafka/west", time_ms=0, requested_by="ann"
+)
 
 
 def mount_files(world, job, *options):

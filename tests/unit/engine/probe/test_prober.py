@@ -24,7 +24,7 @@ from sluice.plan.kafka_types import PartitionDescription, TopicDescription
 from tests.unit.engine.world import World, until
 
 CLUSTER = Key("MessagingCluster", "ns", "demo")
-SETTINGS = ConnectionSettings(("k:9092",))
+SETTINGS = ConnectionSettings(bootstrap_servers=("k:9092",))
 
 
 class ScriptedClient:
@@ -37,7 +37,7 @@ class ScriptedClient:
         self.trouble_writing: Exception | None = None
         self.refused = self.written = 0
         self.refusal = "CLUSTER_AUTHORIZATION_FAILED"
-        self.partition = PartitionDescription(0, 0, 0, (0,), (0,))
+        self.partition = PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0,), isr=(0,))
 
     async def describe(self) -> TopicDescription:
         self.asked += 1
@@ -171,7 +171,7 @@ async def test_where_the_provider_places_partitions_no_broker_is_taken_for_down(
     """Broker 0 leads the probe's partition, which should be that of broker 1, and broker 1 leads none."""
     async with running(prober):
         client.refusal = code
-        client.partition = PartitionDescription(0, 0, 0, (0, 1), (0, 1))
+        client.partition = PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0, 1), isr=(0, 1))
         prober.update(CLUSTER, SETTINGS, 0.0, (0, 1))
         await until(lambda: client.refused > 0)
         rounds, errors = (

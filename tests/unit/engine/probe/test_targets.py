@@ -13,7 +13,7 @@ from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kafka.settings import ConnectionSettings
 
 KEY = Key("MessagingCluster", "ns", "demo")
-SETTINGS = ConnectionSettings(("k:9092",))
+SETTINGS = ConnectionSettings(bootstrap_servers=("k:9092",))
 
 
 class RecordingProber:

@@ -19,4 +19,4 @@ def entry(state: LedgerState, uid: str = "uid") -> LedgerEntry:
         offsets=10,
         partitions=[PartitionRange(partition=0, start=0, end=10, shard=0)],
     )
-    return LedgerEntry(KEY, state, uid, plan, 5, "2026")
+    return LedgerEntry(key=KEY, state=state, uid=uid, plan=plan, max_batch_bytes=5, at="2026")

@@ -244,7 +244,7 @@ async def test_the_plan_says_who_has_copied_the_same_under_another_name(world: W
     world.traces.lose_audit()
     world.job.apply(uid="1", dryRun=True)
     await world.job.reconcile()
-    shared = SharedOffsets("shop/rf", "target", "by 2026-11-24T00:00:00Z", copied=300)
+    shared = SharedOffsets(job="shop/rf", target="target", when="by 2026-11-24T00:00:00Z", copied=300)
     assert warn_of_repeats(shared, has_own_filter=False) in warnings_of(world.job.status)
 
 
@@ -284,7 +284,7 @@ async def test_of_two_that_run_side_by_side_the_second_says_so(world: World) -> 
     world.restart()
     world.job.apply(uid="2", runId="mine")
     await world.job.reconcile()
-    shared = SharedOffsets("ns/other", "target", "since 2026-11-24T00:00:00Z", copied=150, left=150)
+    shared = SharedOffsets(job="ns/other", target="target", when="since 2026-11-24T00:00:00Z", copied=150, left=150)
     assert warn_of_repeats(shared, has_own_filter=False) in warnings_of(world.job.status)
 
 
@@ -295,7 +295,7 @@ async def test_a_replay_beside_one_with_a_filter_is_told_of_that_filter(world: W
     world.job.key = JOB
     world.job.apply(uid="1", dryRun=True)
     await world.job.reconcile()
-    shared = SharedOffsets("ns/uk", "target", "", copied=0, left=300, has_filter=True)
+    shared = SharedOffsets(job="ns/uk", target="target", when="", copied=0, left=300, has_filter=True)
     assert warn_of_repeats(shared, has_own_filter=False) in warnings_of(world.job.status)
 
 

@@ -169,7 +169,7 @@ async def test_by_a_schema_that_changed_since_it_is_another_plan_of_the_same_ran
     approve(world, "bob", "cem")
     await world.job.reconcile()
     assert (world.job.phase, world.job.status["approval"]["planHash"]) == ("Running", plan["hash"])
-    assert world.job.plan_of_workers().rules.values == ValueRule(Schema("JSONSchema", "{}"), "Fail")
+    assert world.job.plan_of_workers().rules.values == ValueRule(Schema(format="JSONSchema", definition="{}"), "Fail")
     assert world.traces.facts == ["Planned", "Approved", "Approved", "Planned", "Approved", "Approved", "Started"]
 
 

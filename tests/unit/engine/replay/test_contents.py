@@ -63,8 +63,8 @@ async def test_what_was_in_records_that_were_skipped_is_in_the_status_alone(worl
     await world.job.reconcile(2)
     (piece,) = judged("Skip")
     for number in range(3):
-        counts = Counts(99, 1000, invalid=1, samples=piece.samples)
-        world.traces.positions[TopicPartition("source", number)] = CommittedPosition(100, counts)
+        counts = Counts(records=99, bytes=1000, invalid=1, samples=piece.samples)
+        world.traces.positions[TopicPartition("source", number)] = CommittedPosition(offset=100, counts=counts)
     await world.job.reconcile()
     (shown, *_) = world.job.status["progress"]["invalidRecords"]
     assert (shown["key"], shown["value"]) == (KEY.decode(), VALUE.decode())

@@ -31,8 +31,22 @@ async def test_workers_are_told_the_ways_and_may_read_where_pointers_point(dead:
     await dead.job.reconcile(3)
     told = dead.job.plan_of_workers()
     ways = (
-        RedriveRoute("orders", "orders", find_topic_id(dead, "orders"), 3, 1000, find_topic_id(dead, "orders")),
-        RedriveRoute("payments", "again", find_topic_id(dead, "again"), 3, 1000, find_topic_id(dead, "payments")),
+        RedriveRoute(
+            origin="orders",
+            target="orders",
+            target_id=find_topic_id(dead, "orders"),
+            partitions=3,
+            max_batch_bytes=1000,
+            origin_id=find_topic_id(dead, "orders"),
+        ),
+        RedriveRoute(
+            origin="payments",
+            target="again",
+            target_id=find_topic_id(dead, "again"),
+            partitions=3,
+            max_batch_bytes=1000,
+            origin_id=find_topic_id(dead, "payments"),
+        ),
     )
     assert told.redrive == RedriveRules("ShareGroup", ways, 3, skip=True)
     assert told.rules.drop_prefixes == ("__dlq.errors.",)
@@ -56,7 +70,9 @@ async def test_values_are_judged_by_what_the_topics_said_that_they_go_to(dead: W
     dead.job.apply(**asked, validation={"onInvalid": "Skip"})
     await dead.job.reconcile()
     status = dead.job.status
-    by_target = tuple((name, Schema("JSONSchema", said["definition"])) for name, said in schemas.items())
+    by_target = tuple(
+        (name, Schema(format="JSONSchema", definition=said["definition"])) for name, said in schemas.items()
+    )
     assert status["plan"]["schemaHash"] == Schemas(by_target=by_target).validation_hash
     entry = dead.traces.ledger[LedgerState.PLANNED]
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry

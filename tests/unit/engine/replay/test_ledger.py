@@ -51,7 +51,14 @@ async def test_each_state_stands_under_a_key_of_its_own_so_that_compaction_keeps
 
 async def test_others_entries_are_none_of_ours(world: World) -> None:
     assert await read_after(world) is None
-    other = LedgerEntry("run", LedgerState.COMPLETED, "uid", entry(LedgerState.PLANNED).plan, 5, "2026")
+    other = LedgerEntry(
+        key="run",
+        state=LedgerState.COMPLETED,
+        uid="uid",
+        plan=entry(LedgerState.PLANNED).plan,
+        max_batch_bytes=5,
+        at="2026",
+    )
     assert await read_after(world, other) is None
 
 

@@ -84,7 +84,7 @@ class People:
             at = positions[place]
             until = max(at.offset, end if whole else self._random.randint(at.offset, max(at.offset, end)))
             self.copied.update((place.partition, offset) for offset in range(at.offset, until))
-            positions[place] = CommittedPosition(until, Counts(until), owner=at.owner)
+            positions[place] = CommittedPosition(offset=until, counts=Counts(records=until), owner=at.owner)
 
     def live_on(self) -> None:
         """Workers that were missed start again, and copy on if their positions are still theirs."""

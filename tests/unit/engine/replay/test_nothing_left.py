@@ -29,7 +29,7 @@ async def completed_without_some(world: World) -> None:
     await world.job.reconcile(2)
     world.traces.at(100, 100, 100)
     for place, position in world.traces.positions.items():
-        world.traces.positions[place] = replace(position, counts=Counts(98, 980, invalid=2))
+        world.traces.positions[place] = replace(position, counts=Counts(records=98, bytes=980, invalid=2))
     await world.job.reconcile()
     assert world.job.phase == "Completed"
     await delete(world)

@@ -91,8 +91,11 @@ async def test_a_position_that_is_lost_is_named_with_its_topic(world: World) -> 
     assert "position in partition 1 of payments no longer exists" in world.job.status["conditions"][0]["message"]
 
 
-LONG = Schema("Avro", '"long"')
-WANTED = {"orders-2": Schema("JSONSchema", "{}"), "payments-2": Schema("JSONSchema", '{"type": "object"}')}
+LONG = Schema(format="Avro", definition='"long"')
+WANTED = {
+    "orders-2": Schema(format="JSONSchema", definition="{}"),
+    "payments-2": Schema(format="JSONSchema", definition='{"type": "object"}'),
+}
 
 
 def says(world: World, topic: str, schema: Schema) -> None:
@@ -115,7 +118,7 @@ async def test_values_of_each_topic_go_by_its_own_schemas_as_they_were(world: Wo
     entry = world.traces.ledger[LedgerState.PLANNED]
     assert entry.schemas == (Schemas(WANTED["orders-2"]), Schemas(WANTED["payments-2"], LONG))
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
-    says(world, "payments", Schema("Avro", '"int"'))
+    says(world, "payments", Schema(format="Avro", definition='"int"'))
     world.restart()
     await world.job.reconcile(2)
     told = world.job.plan_of_workers()

@@ -132,7 +132,9 @@ class Traces:
         for number, offset in enumerate(offsets):
             place = TopicPartition(topic, number)
             owner = known.owner if (known := self.positions.get(place)) else None
-            self.positions[place] = CommittedPosition(offset, Counts(offset, 10 * offset), owner=owner)
+            self.positions[place] = CommittedPosition(
+                offset=offset, counts=Counts(records=offset, bytes=10 * offset), owner=owner
+            )
 
     def rename(self, key):
         """Make the entries of the last replay those of another one."""

@@ -99,7 +99,15 @@ def create_again(archive, topic_id):
 async def warn(archive, **fields):
     commit = await archive.commit(point=True)
     topics = [
-        RestoredTopic(topic.name, topic.topic_id, 1, {}, topic.starts, topic.ends, **fields)
+        RestoredTopic(
+            name=topic.name,
+            source_id=topic.topic_id,
+            replicas=1,
+            config={},
+            starts=topic.starts,
+            ends=topic.ends,
+            **fields,
+        )
         for topic in commit.point.topics
     ]
     return await find_earlier_records(archive.catalog, NumberedPoint(commit.number, commit.point), topics)
@@ -158,7 +166,7 @@ async def test_the_time_is_from_before_the_deletion_although_the_writer_has_list
     for _ in range(5):
         before = await take_point(archive)
     for _ in range(21):
-        await archive.commit(point=RestorePoint(archive.now_ms, [], {}))
+        await archive.commit(point=RestorePoint(time_ms=archive.now_ms, topics=[], groups={}))
     create_again(archive, orders)
     assert read_times(await warn(archive)) == [before]
 
@@ -195,7 +203,11 @@ async def test_a_damaged_earlier_point_causes_a_warning_and_no_error():
     await archive.catalog.topics()
     archive.bucket.damage(commit_name(1))
     archive.catalog.tree._cache.clear()
-    topics = [RestoredTopic("orders", chosen.point.topics[0].topic_id, 1, {}, [0], [0])]
+    topics = [
+        RestoredTopic(
+            name="orders", source_id=chosen.point.topics[0].topic_id, replicas=1, config={}, starts=[0], ends=[0]
+        )
+    ]
     [warning] = await find_earlier_records(archive.catalog, NumberedPoint(chosen.number, chosen.point), topics)
     assert "couldn't check whether an earlier restore point" in warning
 
@@ -220,7 +232,7 @@ async def test_the_requests_do_not_grow_with_the_archive(losses, most_requests):
     await catalog.topics()
     archive.bucket.requests.clear()
 
-    topics = [RestoredTopic("orders", orders, 1, {}, [0], [1])]
+    topics = [RestoredTopic(name="orders", source_id=orders, replicas=1, config={}, starts=[0], ends=[1])]
     warnings = await find_earlier_records(catalog, NumberedPoint(chosen.number, chosen.point), topics)
     assert len(archive.bucket.requests) <= most_requests
     assert (bool(read_times(warnings)), MORE_LOSSES in warnings) == (

@@ -271,7 +271,7 @@ async def test_a_hole_among_the_amendments_has_its_own_confirmation_and_all_othe
     archive, orders = await make_orders(world, 5)
     await archive.erase(orders, b"0")
     for number in range(3, count):
-        await archive.catalog.amend(ArchiveExpiry(1, keep=f"{number}d"))
+        await archive.catalog.amend(ArchiveExpiry(first_commit=1, keep=f"{number}d"))
     await archive.erase(orders, b"1", "another-erasure")
     for name in (*map(amendment_name, lost), commit_name(4)):
         world.bucket().lose(name)

@@ -127,7 +127,7 @@ async def archive_a_base_after_the_point(world):
 async def test_the_result_names_a_compacted_topic_whose_exact_copy_has_expired_meanwhile(world, expires):
     archive = await archive_a_base_after_the_point(world)
     if expires:
-        await archive.catalog.amend(ArchiveExpiry(2))
+        await archive.catalog.amend(ArchiveExpiry(first_commit=2))
 
     restore = await advance(world)
 
@@ -218,13 +218,32 @@ def make_large_plan(topics, groups):
         starts = [chance.randrange(10**9, 10**10) for _ in range(10)]
         ends = [start + chance.randrange(10**6, 10**8) for start in starts]
         restored.append(
-            RestoredTopic(f"shop.orders.events-{number}.v1", chance.randbytes(11).hex(), 3, {}, starts, ends)
+            RestoredTopic(
+                name=f"shop.orders.events-{number}.v1",
+                source_id=chance.randbytes(11).hex(),
+                replicas=3,
+                config={},
+                starts=starts,
+                ends=ends,
+            )
         )
     offsets = {
         f"group-{group}": {t.name: {n: end - chance.randrange(10**4) for n, end in enumerate(t.ends)} for t in restored}
         for group in range(groups)
     }
-    return RestorePlan("archive", "kafka", 1, 1, 0, 4, restored, offsets, [], 0, [])
+    return RestorePlan(
+        archive_id="archive",
+        kafka_id="kafka",
+        commit=1,
+        newest_commit=1,
+        point_ms=0,
+        parallelism=4,
+        topics=restored,
+        groups=offsets,
+        acls=[],
+        missing=0,
+        warnings=[],
+    )
 
 
 def test_ten_thousand_partitions_with_five_groups_each_fit_into_the_workers_plan():

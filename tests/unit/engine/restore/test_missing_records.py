@@ -37,7 +37,7 @@ async def archive_more(world, *values):
 
 async def expire(world, first_commit):
     await (await ArchiveRepository.open(world.bucket().open(), make_root_key())).catalog.amend(
-        ArchiveExpiry(first_commit)
+        ArchiveExpiry(first_commit=first_commit)
     )
     await restart_operator(world)
 

@@ -378,8 +378,20 @@ def test_sluices_own_brokers_get_revocations_and_holds_but_no_valid_login():
     last, audited = LastRevocation(5, "shop~00000001"), LastRevocation(9, "mail~00000002")
     kept = {revocation_acl("shop"), last_revocation_acl("shop", last), cutoff_acl("sa", 7)}
     granting = {login_acl("shop", last.successor), subject_owner_acl("sa", "shop")}
-    held = RestoredTopic("orders", "id", 1, {"cleanup.policy": ""}, [0], [0])
-    plan = RestorePlan("archive", "kafka", 1, 1, 0, 1, [held], {}, sorted(kept | granting), 0, [])
+    held = RestoredTopic(name="orders", source_id="id", replicas=1, config={"cleanup.policy": ""}, starts=[0], ends=[0])
+    plan = RestorePlan(
+        archive_id="archive",
+        kafka_id="kafka",
+        commit=1,
+        newest_commit=1,
+        point_ms=0,
+        parallelism=1,
+        topics=[held],
+        groups={},
+        acls=sorted(kept | granting),
+        missing=0,
+        warnings=[],
+    )
     fact = {"userName": "mail", "login": audited.successor, "at": datetime.fromtimestamp(9, UTC).isoformat()}
     revoked = find_revocations(plan, [fact])
     added = {revocation_acl("mail"), last_revocation_acl("mail", audited)}

@@ -179,8 +179,8 @@ async def test_a_restore_without_a_tail_refers_to_a_recent_point_that_has_one(wo
 
 def test_the_warning_about_a_missing_tail_includes_the_progress_that_cannot_go_back():
     names = ("rows", "offsets", "shop-by-user-repartition")
-    topics = [TopicAtPoint(name, name, 1, {}, [0], [5]) for name in names]
-    plain = RestorePoint(9000, topics, {}, held_back={PartitionId("rows", 0): 1000})
+    topics = [TopicAtPoint(topic_id=name, name=name, replicas=1, config={}, starts=[0], ends=[5]) for name in names]
+    plain = RestorePoint(time_ms=9000, topics=topics, groups={}, held_back={PartitionId("rows", 0): 1000})
     groups = {"shop": {PartitionId(names[2], 0): 0}}
 
     assert len(warn_of_held_back(plain)) == 1

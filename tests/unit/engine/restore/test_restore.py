@@ -225,7 +225,7 @@ async def test_the_archived_kafka_itself_is_refused_and_its_objects_go_on(world,
 async def test_an_audited_act_shows_a_kafka_in_use_unless_it_is_the_new_clusters_own(world, kind, phase):
     await archive_kafka(world)
     await lose_everything(world)
-    about, entry = world.resource(world.find_keys(kind)[0]), AuditEntry(AuditFact.KEYS_ROTATED, {})
+    about, entry = world.resource(world.find_keys(kind)[0]), AuditEntry(fact=AuditFact.KEYS_ROTATED, detail={})
     await world.context.audit.write(about, world.resource(CLUSTER), await world.admin(), [entry])
     assert (await advance(world))["phase"] == phase
 

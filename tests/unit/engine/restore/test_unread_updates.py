@@ -64,10 +64,18 @@ class History:
             by_chunk.setdefault(record.offset * len(self.packs) // len(self.records), []).append(record)
         self.size = sum(len(make_batch(records)) for records in by_chunk.values())
         sizes = [self.size] if has_sizes else ()
-        topic = TopicAtPoint(self._topic_id, "state", 1, COMPACT, [0], [len(self.records)], sizes)
+        topic = TopicAtPoint(
+            topic_id=self._topic_id,
+            name="state",
+            replicas=1,
+            config=COMPACT,
+            starts=[0],
+            ends=[len(self.records)],
+            sizes=sizes,
+        )
         self._offsets = {f"group-{offset}": offset for offset in offsets}
         groups = {group: {self._place: offset} for group, offset in self._offsets.items()}
-        await self._archive.commit(point=RestorePoint(self._archive.now_ms, [topic], groups))
+        await self._archive.commit(point=RestorePoint(time_ms=self._archive.now_ms, topics=[topic], groups=groups))
 
     def check(self, world):
         for group, offset in self._offsets.items():
@@ -244,8 +252,10 @@ async def test_an_old_tombstone_in_the_cleaned_part_is_kept_for_a_group_that_has
         await archive.commit()
         archive.append(state, 0, [(b"other", value)])
     archive.now_ms += 8 * DAY_MS
-    topic = TopicAtPoint(state, "state", 1, COMPACT, [0], [22], [200])
-    await archive.commit(point=RestorePoint(archive.now_ms, [topic], {"stopped": {PartitionId(state, 0): offset}}))
+    topic = TopicAtPoint(topic_id=state, name="state", replicas=1, config=COMPACT, starts=[0], ends=[22], sizes=[200])
+    await archive.commit(
+        point=RestorePoint(time_ms=archive.now_ms, topics=[topic], groups={"stopped": {PartitionId(state, 0): offset}})
+    )
     await begin_restore(world)
     await advance(world)
     assert b"value" not in read_values(world, "state")

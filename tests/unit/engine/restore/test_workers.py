@@ -267,7 +267,7 @@ async def test_what_is_erased_replaced_or_expired_while_it_runs_is_no_damage(wor
     world.bucket().before = None
     await archive.erase(orders, b"key 2")
     await archive.replace_key(KeyId(orders, archive.day))
-    await archive.catalog.amend(ArchiveExpiry(2))
+    await archive.catalog.amend(ArchiveExpiry(first_commit=2))
     for name in packs:
         world.bucket().lose(name)
     await pass_time(world, seconds)

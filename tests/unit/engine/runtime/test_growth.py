@@ -139,10 +139,10 @@ async def test_audit_entries_are_forgotten_a_day_after_they_were_last_asked_for(
     monkeypatch.setattr(audit, "FEW_ENTRIES", 10)
     world = World()
     service, cluster, admin = world.context.audit, world.resource(CLUSTER), await world.admin()
-    in_status = AuditEntry(AuditFact.ARCHIVE_CREATED, {"message": "asked for in each reconciliation"})
+    in_status = AuditEntry(fact=AuditFact.ARCHIVE_CREATED, detail={"message": "asked for in each reconciliation"})
     for day in range(50):
         world.now += timedelta(days=1)
-        daily = AuditEntry(AuditFact.TIMELINE_BEGUN, {"message": "written once"}, str(day))
+        daily = AuditEntry(fact=AuditFact.TIMELINE_BEGUN, detail={"message": "written once"}, distinct=str(day))
         await service.write(cluster, cluster, admin, [in_status, daily])
     assert len(service._written) <= 10
     assert len(world.read_audit()) == 51

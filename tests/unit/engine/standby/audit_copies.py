@@ -14,7 +14,19 @@ from tests.unit.engine.world import CLUSTER
 
 
 def make_plan(acls=()):
-    return RestorePlan("archive", "cluster", 1, 1, 0, 1, [], {}, acls, 0, [])
+    return RestorePlan(
+        archive_id="archive",
+        kafka_id="cluster",
+        commit=1,
+        newest_commit=1,
+        point_ms=0,
+        parallelism=1,
+        topics=[],
+        groups={},
+        acls=acls,
+        missing=0,
+        warnings=[],
+    )
 
 
 def copy_point(primary, standby):
@@ -27,7 +39,9 @@ def copy_point(primary, standby):
 
 async def make_pass(world):
     world.install()
-    return RestorePass(world.context, world.resource(CLUSTER), await world.admin(), "cluster")
+    return RestorePass(
+        context=world.context, cluster=world.resource(CLUSTER), admin=await world.admin(), kafka_id="cluster"
+    )
 
 
 async def promote(standby, plan):

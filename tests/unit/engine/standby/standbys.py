@@ -87,7 +87,7 @@ async def close_primary(world, last_commits=None, *, with_metadata=True, residen
     commit = await archive_primary(world, residency=residency)
     for group, offsets in (last_commits or {}).items():
         world.primary.commit(group, offsets)
-    admin = KafkaAdmin(ConnectionSettings((PRIMARY,)))
+    admin = KafkaAdmin(ConnectionSettings(bootstrap_servers=(PRIMARY,)))
     try:
         state, _ = await read_stable_groups(admin, await admin.describe_topics())
     finally:

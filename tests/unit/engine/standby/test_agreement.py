@@ -50,7 +50,14 @@ def delete_topics(world, *prefixes):
 
 
 def make_clones_request(world, mode):
-    return PromotionRequest("of-the-clone", mode, world.kafka.cluster_id, "kafka/clone", 1, token="of the clone")
+    return PromotionRequest(
+        id="of-the-clone",
+        mode=mode,
+        kafka_id=world.kafka.cluster_id,
+        cluster="kafka/clone",
+        time_ms=1,
+        token="of the clone",
+    )
 
 
 async def fail_over(world):

@@ -96,10 +96,12 @@ async def test_a_busy_changelog_is_not_filled_with_the_history_that_the_primary_
 
     def make_point(end):
         topics = [
-            TopicAtPoint(clicks, "clicks", 1, {}, [0], [1], [100]),
-            TopicAtPoint(changelog, CHANGELOG, 1, compact, [0], [end], [500]),
+            TopicAtPoint(topic_id=clicks, name="clicks", replicas=1, config={}, starts=[0], ends=[1], sizes=[100]),
+            TopicAtPoint(
+                topic_id=changelog, name=CHANGELOG, replicas=1, config=compact, starts=[0], ends=[end], sizes=[500]
+            ),
         ]
-        return RestorePoint(archive.now_ms, topics, {"counter": {PartitionId(clicks, 0): 1}})
+        return RestorePoint(time_ms=archive.now_ms, topics=topics, groups={"counter": {PartitionId(clicks, 0): 1}})
 
     for end in range(10, 410, 10):
         count_up_to(end)
@@ -123,10 +125,19 @@ async def test_a_standby_warns_before_the_promotion_if_the_primary_archives_no_m
     clicks = archive.add_topic("clicks")
     compact = {"cleanup.policy": "compact"}
     topics = [
-        TopicAtPoint(clicks, "clicks", 1, {}, [0], [0]),
-        TopicAtPoint(archive.add_topic(CHANGELOG, config=compact), CHANGELOG, 1, compact, [0], [0]),
+        TopicAtPoint(topic_id=clicks, name="clicks", replicas=1, config={}, starts=[0], ends=[0]),
+        TopicAtPoint(
+            topic_id=archive.add_topic(CHANGELOG, config=compact),
+            name=CHANGELOG,
+            replicas=1,
+            config=compact,
+            starts=[0],
+            ends=[0],
+        ),
     ]
-    await archive.commit(point=RestorePoint(archive.now_ms, topics, {"counter": {PartitionId(clicks, 0): 0}}))
+    await archive.commit(
+        point=RestorePoint(time_ms=archive.now_ms, topics=topics, groups={"counter": {PartitionId(clicks, 0): 0}})
+    )
     await lose_everything(world, FOLLOW)
     await advance(world, 3)
     assert "application counter" in find_warning(world, "without their metadata")
@@ -326,8 +337,10 @@ async def test_a_failover_copies_what_the_archive_has_of_an_unfinished_topic(wor
     large = archive.add_topic("large")
     archive.append(clicks, 0, [(None, b"click")])
     archive.append(large, 0, [(None, b"before the point")])
-    topics = [TopicAtPoint(clicks, "clicks", 1, {}, [0], [1])]
-    await archive.commit(point=RestorePoint(archive.now_ms, topics, {}, others=1, other_names=["large"]))
+    topics = [TopicAtPoint(topic_id=clicks, name="clicks", replicas=1, config={}, starts=[0], ends=[1])]
+    await archive.commit(
+        point=RestorePoint(time_ms=archive.now_ms, topics=topics, groups={}, others=1, other_names=["large"])
+    )
     archive.append(large, 0, [(None, b"after the point")])
     await archive.commit()
     await lose_everything(world, FOLLOW)

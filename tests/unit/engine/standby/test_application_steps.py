@@ -91,15 +91,27 @@ async def test_a_switchover_reports_the_primarys_transactions(world, report, bef
 
 def test_thousands_of_applications_fit_into_a_status():
     names = [f"app{number:04}" for number in range(3000)]
-    topics = [TopicAtPoint(n, f"{n}-store-changelog", 1, {"cleanup.policy": "compact"}, [0], [1]) for n in names]
-    streams, _ = list_application_steps(RestorePoint(0, topics, {n: {PartitionId("input", 0): 1} for n in names}))
+    topics = [
+        TopicAtPoint(
+            topic_id=n,
+            name=f"{n}-store-changelog",
+            replicas=1,
+            config={"cleanup.policy": "compact"},
+            starts=[0],
+            ends=[1],
+        )
+        for n in names
+    ]
+    streams, _ = list_application_steps(
+        RestorePoint(time_ms=0, topics=topics, groups={n: {PartitionId("input", 0): 1} for n in names})
+    )
     assert (streams.count, streams.names) == (3000, names[:100])
     assert "app0009 and 2990 more" in streams.message
 
 
 def test_connect_needs_a_new_snapshot_only_if_records_may_be_lost():
-    topic = TopicAtPoint("id", "connect-offsets", 1, {}, [0], [1])
-    point = RestorePoint(0, [topic], {}, connect_offsets=frozenset({"id"}))
+    topic = TopicAtPoint(topic_id="id", name="connect-offsets", replicas=1, config={}, starts=[0], ends=[1])
+    point = RestorePoint(time_ms=0, topics=[topic], groups={}, connect_offsets=frozenset({"id"}))
     connect, _ = list_application_steps(point)
     assert (connect.names, "new snapshot" in connect.message) == (["connect-offsets"], True)
     assert "snapshot" not in list_application_steps(point, is_switchover=True)[0].message

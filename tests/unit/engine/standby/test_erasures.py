@@ -21,7 +21,9 @@ WEST = "MessagingCluster ns/west (Kafka cluster west)"
 
 async def agree(world, stage, *, timeline=1, promoted="west"):
     handovers = (await world.context.archives.open(world.resource(ARCHIVE))).handovers
-    request = PromotionRequest("id", PromotionMode.SWITCHOVER, promoted, f"ns/{promoted}", 0)
+    request = PromotionRequest(
+        id="id", mode=PromotionMode.SWITCHOVER, kafka_id=promoted, cluster=f"ns/{promoted}", time_ms=0
+    )
     changes = {"standbys": {"west": "ns/west"}, "request": None if stage is HandoverStage.OPEN else request}
     await handovers.write(timeline, replace(await handovers.read(timeline), stage=stage, **changes))
 

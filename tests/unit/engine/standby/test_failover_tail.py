@@ -189,15 +189,15 @@ async def test_a_changed_request_gives_the_tail_its_two_minutes_again(world):
 
 
 def test_any_progress_of_the_workers_starts_the_two_minutes_again():
-    request = PromotionRequest("plan", PromotionMode.FAILOVER, "west", "ns/west", 0)
-    promotion = ApprovedPromotion(request, None, 5, last_commit=5, tail_commit=5)
+    request = PromotionRequest(id="plan", mode=PromotionMode.FAILOVER, kafka_id="west", cluster="ns/west", time_ms=0)
+    promotion = ApprovedPromotion(request=request, approval=None, commit=5, last_commit=5, tail_commit=5)
     start = datetime(2026, 1, 1, tzinfo=UTC)
     later = start + timedelta(minutes=2)
 
     def is_overdue(offset, commit):
         place = TopicPartition("orders", 0)
-        before = watch_tail(None, promotion, {place: CommittedPosition(7, note=RestoreNote(commit=4))}, start)
-        after = {place: CommittedPosition(offset, note=RestoreNote(commit=commit))}
+        before = watch_tail(None, promotion, {place: CommittedPosition(offset=7, note=RestoreNote(commit=4))}, start)
+        after = {place: CommittedPosition(offset=offset, note=RestoreNote(commit=commit))}
         return watch_tail(before, promotion, after, later).is_overdue(later)
 
     assert [is_overdue(7, 4), is_overdue(8, 4), is_overdue(7, 5)] == [True, False, False]

@@ -301,15 +301,42 @@ async def test_it_frees_disk_space_while_its_workers_are_stopped(world):
 
 
 def test_a_tiered_topic_leaves_the_disks_although_the_standby_has_no_retention():
-    topic = StandbyTopic("orders", "a", "b", 1, {"remote.storage.enable": "true"}, erasures=0, is_journal=False)
+    topic = StandbyTopic(
+        name="orders",
+        source_id="a",
+        target_id="b",
+        replicas=1,
+        config={"remote.storage.enable": "true"},
+        erasures=0,
+        is_journal=False,
+    )
     assert (
         list_standby_settings(topic, NEEDED, 1).items() >= {"retention.ms": "-1", "local.retention.ms": "1000"}.items()
     )
 
 
 def test_a_compressed_assignment_keeps_the_commits_of_the_fills():
-    topic = StandbyTopic("orders", "a", "b", 1, {}, 0, is_journal=False, fills=(PartitionFill(3, 9, 1234567, 0),))
-    record = StandbyRecord("main", "id", 1, "east", "west", 1, "", None, "map").with_topics(topic)
+    topic = StandbyTopic(
+        name="orders",
+        source_id="a",
+        target_id="b",
+        replicas=1,
+        config={},
+        erasures=0,
+        is_journal=False,
+        fills=(PartitionFill(3, 9, 1234567, 0),),
+    )
+    record = StandbyRecord(
+        archive="main",
+        archive_id="id",
+        timeline=1,
+        primary_kafka_id="east",
+        kafka_id="west",
+        parallelism=1,
+        start_time="",
+        approval=None,
+        map_topic_id="map",
+    ).with_topics(topic)
     assignment = build_standby_assignment(record, "west", "run", KafkaAccess(()), {"orders": 1000})
     compressed = compress_assignment(assignment.to_json())
     assert ('"standby"' in compressed, Assignment.from_json(compressed)) == (False, assignment)

@@ -26,7 +26,10 @@ async def new_primary(is_external, monkeypatch):
         world.start_nodes()
     show_standby(world)
     world.kafka.create_topic("orders", 1, config := dict(primary.kafka.topics["orders"].config))
-    plan = replace(copy_point(primary, world), topics=[RestoredTopic("orders", "id", 1, config, [0], [0])])
+    plan = replace(
+        copy_point(primary, world),
+        topics=[RestoredTopic(name="orders", source_id="id", replicas=1, config=config, starts=[0], ends=[0])],
+    )
     assert "topic orders is under a retention hold" in "".join(await promote(world, plan))
     assert world.acls == (set() if is_external else RULES)
     return world

@@ -354,7 +354,7 @@ async def test_an_earlier_gap_of_another_cause_does_not_hide_the_loss(world):
 async def expire_old_commits(world):
     commit = await archive_primary(world)
     await run_workers(world)
-    await (await open_bucket(world)).catalog.amend(ArchiveExpiry(commit.number))
+    await (await open_bucket(world)).catalog.amend(ArchiveExpiry(first_commit=commit.number))
     for number in range(1, commit.number):
         del world.bucket().objects[commit_name(number)]
     await restart_operator(world)

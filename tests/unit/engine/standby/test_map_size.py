@@ -143,6 +143,15 @@ async def test_a_requested_switchover_prevents_the_refill(world):
     ],
 )
 def test_only_a_topic_whose_whole_size_is_known_and_small_is_worth_a_refill(config, sizes, expected):
-    topic = StandbyTopic("prices", "a", "b", 1, config, 0, is_journal=False, fills=(PartitionFill(0, 9, 1, 0),) * 2)
+    topic = StandbyTopic(
+        name="prices",
+        source_id="a",
+        target_id="b",
+        replicas=1,
+        config=config,
+        erasures=0,
+        is_journal=False,
+        fills=(PartitionFill(0, 9, 1, 0),) * 2,
+    )
     known = {TopicPartition("prices", number): size for number, size in enumerate(sizes)}
     assert map_size.is_worth_refilling([topic], known, 100) is expected

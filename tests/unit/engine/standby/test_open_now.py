@@ -473,7 +473,7 @@ async def test_a_standby_whose_restore_point_has_expired_keeps_its_groups_offset
     before = read_unconsumed(world.kafka, "billing")
     await archive_one_more(world)
     last = await archive_primary(world)
-    await (await open_bucket(world)).catalog.amend(ArchiveExpiry(last.number))
+    await (await open_bucket(world)).catalog.amend(ArchiveExpiry(first_commit=last.number))
 
     result = await open_now(world)
 

@@ -386,6 +386,8 @@ def test_only_an_erasure_under_any_schema_id_covers_the_other_forms_of_a_key(any
     ends = {PartitionId("source", 0): 1}
     forms = [b"\0\0\0\0\1ann", b"\0\0\0\0\2ann"]
     erased = [*(erase_key("first", form, ends) for form in forms), erase_key("second", b"bob", ends)]
-    topic = StandbyTopic("people", "source", "target", 1, {}, 0, is_journal=False)
+    topic = StandbyTopic(
+        name="people", source_id="source", target_id="target", replicas=1, config={}, erasures=0, is_journal=False
+    )
     remaining = list_remaining_keys([add_fingerprints(topic, erased, b"secret", datetime.fromtimestamp(0, UTC))])
     assert len(remaining) - len(find_repeated_keys(remaining, forms[:1], b"secret", any_id=any_id)) == left

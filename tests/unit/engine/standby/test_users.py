@@ -87,7 +87,22 @@ async def test_acls_from_before_the_cluster_became_a_standby_are_removed(where):
 @with_keys
 async def test_a_status_from_before_the_promotion_removes_no_acls(where):
     show_promoted(world := set_up(where))
-    secret, plan = await apply_user(world), RestorePlan("archive", "cluster", 1, 1, 0, 1, [], {}, [], 0, [])
+    secret, plan = (
+        await apply_user(world),
+        RestorePlan(
+            archive_id="archive",
+            kafka_id="cluster",
+            commit=1,
+            newest_commit=1,
+            point_ms=0,
+            parallelism=1,
+            topics=[],
+            groups={},
+            acls=[],
+            missing=0,
+            warnings=[],
+        ),
+    )
     ended = RestoreRecord(RestoreStage.ENDED, plan, world.resource(CLUSTER).status.restore)
     await RestoreRecords(await world.admin(), lambda: None).write(ended)
     show_standby(world)

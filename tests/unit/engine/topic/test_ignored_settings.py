@@ -49,6 +49,8 @@ async def test_other_settings_and_an_unlimited_retention_are_applied_while_new_p
 
 
 async def test_a_restore_creates_no_topics(world):
-    current = RestorePass(world.context, world.resource(CLUSTER), await world.admin(), "cluster")
+    current = RestorePass(
+        context=world.context, cluster=world.resource(CLUSTER), admin=await world.admin(), kafka_id="cluster"
+    )
     with pytest.raises(ClusterNotReadyError, match="broker 0 is not using the settings"):
         await create_targets(current, SimpleNamespace(topics=[SimpleNamespace(name="payments")]))

@@ -36,7 +36,10 @@ async def world():
 
 
 def report(*topics, broker=2):
-    folders = [StrayFolder(f"{topic}-{n}.{'a' * 32}-stray", topic, n, "id", n + 1) for n, topic in enumerate(topics)]
+    folders = [
+        StrayFolder(name=f"{topic}-{n}.{'a' * 32}-stray", topic=topic, partition=n, topic_id="id", size_bytes=n + 1)
+        for n, topic in enumerate(topics)
+    ]
     return report_stray_folders(broker, dict.fromkeys(folders, StrayVerdict.NOT_IN_SYNC))
 
 

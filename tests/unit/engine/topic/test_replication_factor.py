@@ -95,15 +95,33 @@ async def look_after_cluster(world: World) -> None:
     """What the cluster's reconciler does about replicas."""
     cluster: Any = world.context.index.resource(CLUSTER)
     kafka = await world.admin()
-    nodes = [Node(CLUSTER.name, CLUSTER.namespace, cluster.spec.node_pools[0], number) for number in range(3)]
-    identity = ClusterIdentity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
-    seen = ObservedCluster(identity, "4.4.0", DesiredNodes(nodes, {}, Addresses({}, {}, {})), NodesView({}, []))
+    nodes = [
+        Node(cluster=CLUSTER.name, namespace=CLUSTER.namespace, pool=cluster.spec.node_pools[0], id=number)
+        for number in range(3)
+    ]
+    identity = ClusterIdentity(
+        cluster_id="c",
+        pools={},
+        directories={},
+        initial_controllers="",
+        format_version="4.4.0",
+        version="4.4.0",
+        bootstrapped=True,
+    )
+    seen = ObservedCluster(
+        identity=identity,
+        version="4.4.0",
+        desired=DesiredNodes(nodes=nodes, stateful_sets={}, addresses=Addresses(advertised={}, bootstrap={}, hosts={})),
+        view=NodesView(bodies={}, members=[]),
+    )
     rates = (await apply_dynamic_config(world.context, cluster, kafka, 3)).rates
     answers = KafkaView(
-        identity, description=await kafka.describe_cluster(), snapshot=KafkaSnapshot(kafka), rates=rates
+        identity=identity, description=await kafka.describe_cluster(), snapshot=KafkaSnapshot(kafka), rates=rates
     )
     objects = ClusterObjects(world.context.kube, cluster)
-    await ReplicaMover(world.context).advance(cluster, objects, seen, answers, NodeDecision(NodesUpToDate(), seen.view))
+    await ReplicaMover(world.context).advance(
+        cluster, objects, seen, answers, NodeDecision(step=NodesUpToDate(), view=seen.view)
+    )
 
 
 async def test_new_replicas_are_copied_at_the_clusters_rate(world: World) -> None:

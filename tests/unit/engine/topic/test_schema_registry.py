@@ -185,9 +185,13 @@ async def test_texts_of_another_registry_are_found_by_this_one(world, client, na
     id_, key_id = register(client, f"{name}-value", V1), register(client, f"{name}-key", '"string"')
     key = await apply(world, name, None, registry="Follow", keyFraming="Confluent")
     find, topic, cluster = world.context.schemas.find_versions, world.get(key), world.resource(CLUSTER)
-    found, missing = await find(topic, cluster, [SchemaText("Avro", V1), SchemaText("Avro", V2)])
+    found, missing = await find(
+        topic, cluster, [SchemaText(format="Avro", definition=V1), SchemaText(format="Avro", definition=V2)]
+    )
     assert (found.id, missing) == (id_, None)
-    assert (await find(topic, cluster, [SchemaText("Avro", '"string"')], of_keys=True))[0].id == key_id
+    assert (await find(topic, cluster, [SchemaText(format="Avro", definition='"string"')], of_keys=True))[
+        0
+    ].id == key_id
     assert [version.id for version in (await resolve(world, key)).key_versions] == [key_id]
 
 
@@ -211,7 +215,7 @@ def prepare_json(client, name):
 def make_protobuf(name):
     money = 'syntax = "proto3"; package shop; message Money { int64 cents = 1; }'
     order = f'syntax = "proto3"; package shop; import "{name}/money.proto"; message Order {{ Money price = 1; }}'
-    return SchemaText("Protobuf", order, ((f"{name}/money.proto", money),))
+    return SchemaText(format="Protobuf", definition=order, imports=((f"{name}/money.proto", money),))
 
 
 def prepare_protobuf(client, name):

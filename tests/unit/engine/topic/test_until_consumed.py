@@ -60,7 +60,12 @@ def test_nothing_young_is_deleted_and_nothing_unconsumed_while_the_disk_has_room
     rule = UntilConsumedBy(groups=["a", "b"], at_most="7d", while_disk_below="80%")
     groups = {name: {PLACE: offset} for name, offset in committed.items()}
     backlog = Backlog(
-        rule, "7d", {PLACE: PartitionEnds(start, 10)}, {PLACE: older}, groups, disks={PLACE: DiskUsage(percent, 0)}
+        rule=rule,
+        keep="7d",
+        ends={PLACE: PartitionEnds(start, 10)},
+        older={PLACE: older},
+        committed=groups,
+        disks={PLACE: DiskUsage(percent, 0)},
     )
     left = plan_trim(backlog).get(PLACE, start)
     consumed = min(offset if (offset := committed.get(name, 0)) <= 10 else 0 for name in "ab")

@@ -18,7 +18,9 @@ from tests.unit.engine.world import NOW, World
 
 CLUSTER = Key("MessagingCluster", "kafka", "demo")
 USER = "sluice-replay-0123456789ab"
-LOGIN = ConnectionSettings(("kafka:9094",), sasl_mechanism="SCRAM-SHA-512", username=USER, password="x")
+LOGIN = ConnectionSettings(
+    bootstrap_servers=("kafka:9094",), sasl_mechanism="SCRAM-SHA-512", username=USER, password="x"
+)
 
 
 def acl(name: str, user: str = USER, resource: str = "Topic") -> AclBinding:

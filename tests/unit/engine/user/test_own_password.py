@@ -387,5 +387,5 @@ def test_what_no_client_would_be_configured_with_is_no_password(value: bytes) ->
 
 def test_java_reads_any_password_from_its_properties() -> None:
     assert find_password_flaw('ä "😀\\'.encode()) is None
-    text = java_properties(ClientAccess("billing", "kafka:1", password='ä "😀\\'))
+    text = java_properties(ClientAccess(user_name="billing", bootstrap_servers="kafka:1", password='ä "😀\\'))
     assert r'password="\u00e4 \\"\ud83d\ude00\\\\";' in text

@@ -173,6 +173,6 @@ async def test_setting_the_field_too_late_for_an_old_certificate_warns(world: Wo
     await apply_user(world, "TLS")
     before = world.get(USER_KEY)
     after = {**before, "spec": {**before["spec"], "strimziKeys": True}}
-    view = ClusterView(parse(world.get(CLUSTER)))
+    view = ClusterView(cluster=parse(world.get(CLUSTER)))
     assert any("CN=billing" in warning for warning in find_warnings(after, before, view)) == warns
     assert not any("CN=billing" in warning for warning in find_warnings(after, after, view))

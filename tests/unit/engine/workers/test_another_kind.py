@@ -40,8 +40,10 @@ def world():
 @pytest.fixture
 def workers(world):
     owner = world.context.index.resource(world.put("Topic", "orders", {"partitions": 2}))
-    clusters = [WorkerCluster(owner.spec.cluster_ref, reads=("orders",))]
-    return WorkerSet(ARCHIVES, owner, clusters, has_started=False, template=None, backoff_limit=3, quota=1000.0)
+    clusters = [WorkerCluster(cluster=owner.spec.cluster_ref, reads=("orders",))]
+    return WorkerSet(
+        kind=ARCHIVES, owner=owner, clusters=clusters, has_started=False, template=None, backoff_limit=3, quota=1000.0
+    )
 
 
 async def grant(world, workers):

@@ -29,7 +29,9 @@ async def connect_socket(host: str, port: int, _: ConnectionSettings) -> socket.
 @pytest.fixture(params=[None, connect_socket], ids=["direct", "routed"])
 async def channel(request: pytest.FixtureRequest) -> AsyncIterator[RequestChannel]:
     async with Listeners(Kafka(time.time, random.Random(1), brokers=1)) as listeners:  # noqa: S311
-        channel = RequestChannel(ConnectionSettings((f"127.0.0.1:{listeners.port}",), route=request.param))
+        channel = RequestChannel(
+            ConnectionSettings(bootstrap_servers=(f"127.0.0.1:{listeners.port}",), route=request.param)
+        )
         yield channel
         await channel.close()
 

@@ -14,7 +14,7 @@ class Metadata(KafkaAdmin):
     """Answers with a topic on these replicas, as a broker would that takes another for the controller each time."""
 
     def __init__(self, version: int, *replicas: int) -> None:
-        super().__init__(ConnectionSettings(("a:1",)))
+        super().__init__(ConnectionSettings(bootstrap_servers=("a:1",)))
         self.version = version
         self.replicas = list(replicas)
         self.controller = 0

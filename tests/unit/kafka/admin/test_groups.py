@@ -21,7 +21,7 @@ class Moving(KafkaAdmin):
     """A cluster whose coordinator isn't one yet when it is asked for the first ``times``."""
 
     def __init__(self, times: int) -> None:
-        super().__init__(ConnectionSettings(("nowhere:1",)))
+        super().__init__(ConnectionSettings(bootstrap_servers=("nowhere:1",)))
         self.left = times
 
     async def each_coordinator(self, keys: Any, kind: Any = None) -> ResultsByKey[str, int]:

@@ -19,7 +19,7 @@ class Tiered(KafkaAdmin):
     """A broker whose records are all in remote storage."""
 
     def __init__(self) -> None:
-        super().__init__(ConnectionSettings(("nowhere:1",)))
+        super().__init__(ConnectionSettings(bootstrap_servers=("nowhere:1",)))
         self.waited: list[bool] = []
 
     async def read(self, request: Any, what: str, node: int | None = None) -> Any:

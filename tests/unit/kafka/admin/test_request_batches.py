@@ -41,7 +41,7 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
 
 @pytest.fixture
 def admin() -> KafkaAdmin:
-    return KafkaAdmin(ConnectionSettings(("nowhere:9092",)))
+    return KafkaAdmin(ConnectionSettings(bootstrap_servers=("nowhere:9092",)))
 
 
 async def test_new_topics_count_with_their_partitions_and_configuration(admin: KafkaAdmin, sent: list[Any]) -> None:

@@ -86,7 +86,7 @@ class Throttled(RequestChannel):
     """A channel whose brokers take nothing until ``free``."""
 
     def __init__(self, free: Callable[[int], bool], fence: Callable[[], None] = lambda: None) -> None:
-        super().__init__(ConnectionSettings(("nowhere:9092",)), fence=fence)
+        super().__init__(ConnectionSettings(bootstrap_servers=("nowhere:9092",)), fence=fence)
         self._manager: Any = Manager(throttled=range(3))
         self.free = free
         self.looks = 0
@@ -143,7 +143,7 @@ class Elected(RequestChannel):
     """A channel to a cluster with ZooKeeper, whose controller has moved from broker 0 to broker 1."""
 
     def __init__(self, *, moving: bool = False) -> None:
-        super().__init__(ConnectionSettings(("nowhere:9092",)))
+        super().__init__(ConnectionSettings(bootstrap_servers=("nowhere:9092",)))
         self.known, self.moving = 0, moving
         self.asked: list[int | None] = []
 

@@ -19,7 +19,7 @@ class OneAcl(KafkaAdmin):
     """A cluster with one ACL, of kinds that are newer than this code."""
 
     def __init__(self, resource: int, pattern: int, operation: int) -> None:
-        super().__init__(ConnectionSettings(("a:1",)))
+        super().__init__(ConnectionSettings(bootstrap_servers=("a:1",)))
         self.deleted: list[Any] = []
         self._resource = SimpleNamespace(
             resource_type=resource,

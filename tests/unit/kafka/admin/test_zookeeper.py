@@ -36,7 +36,7 @@ async def admin(kafka: Kafka, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[
     network = Network()
     network.add("kafka.example:9092", kafka)
     with network.installed():
-        yield KafkaAdmin(ConnectionSettings(("kafka.example:9092",)))
+        yield KafkaAdmin(ConnectionSettings(bootstrap_servers=("kafka.example:9092",)))
 
 
 @pytest.mark.parametrize("encodes", [True, False])

@@ -32,7 +32,7 @@ async def test_a_proof_in_between_holds_other_requests_and_uses_renewed_credenti
     def settings() -> ConnectionSettings:
         password = f"secret-{next(passwords)}"
         brokers.kafka.set_password("me", password)
-        return ConnectionSettings((), sasl_mechanism="PLAIN", username="me", password=password)
+        return ConnectionSettings(bootstrap_servers=(), sasl_mechanism="PLAIN", username="me", password=password)
 
     async with Brokers() as brokers:
         brokers.session_ms, proofs = 50, brokers.asked[SaslAuthenticateRequest]
@@ -54,7 +54,7 @@ async def test_a_proof_in_between_holds_other_requests_and_uses_renewed_credenti
 
 async def test_what_is_held_during_a_proof_fails_with_the_connection() -> None:
     async with Brokers() as brokers:
-        connection = await Connection.open("127.0.0.1", brokers.port, lambda: ConnectionSettings(()))
+        connection = await Connection.open("127.0.0.1", brokers.port, lambda: ConnectionSettings(bootstrap_servers=()))
         connection._deferred = deque()
         asked = asyncio.ensure_future(connection.call(FindCoordinatorRequest(key="a", key_type=1)))
         await asyncio.sleep(0)
@@ -69,7 +69,7 @@ async def test_a_broker_that_pauses_has_that_much_longer_to_answer(monkeypatch: 
     monkeypatch.setattr("sluice.kafka.wire.connection.CONNECT_SECONDS", 3600)
     monkeypatch.setattr("sluice.kafka.wire.connection.REQUEST_SECONDS", 3600)
     async with Brokers() as brokers:
-        connection = await Connection.open("127.0.0.1", brokers.port, lambda: ConnectionSettings(()))
+        connection = await Connection.open("127.0.0.1", brokers.port, lambda: ConnectionSettings(bootstrap_servers=()))
         brokers.script(FetchRequest, Lost.NEVER, Lost.NEVER)
         fetch = fetch_request(13, [], 100, 0)
         before = connection.send(FETCH, 13, (fetch,), 0.05)
@@ -119,7 +119,7 @@ async def test_what_comes_slowly_of_a_large_response_is_read_all_the_same(monkey
     monkeypatch.setattr(wire, "_PATIENCE_SECONDS", 0.01)
     data = response(1, 400_000)
     with open_socket_pair() as (broker, ours):
-        connection = Connection(ours, "broker:9092", lambda: ConnectionSettings(()))
+        connection = Connection(ours, "broker:9092", lambda: ConnectionSettings(bootstrap_servers=()))
         asyncio.get_running_loop().add_reader(ours.fileno(), connection._on_readable)
         answer = connection.send(FETCH, 13, (), 60)
         async with asyncio.timeout(60):

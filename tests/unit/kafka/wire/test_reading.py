@@ -14,7 +14,9 @@ async def read(position, end, *, deleted_before=0):
     """The first offsets of the batches that come, until the end or the first error; and that error."""
     async with Brokers() as brokers:
         brokers.kafka.delete_records(SOURCE, 0, deleted_before)
-        cluster = BrokerConnections(lambda: ConnectionSettings((f"127.0.0.1:{brokers.port}",)), "source")
+        cluster = BrokerConnections(
+            lambda: ConnectionSettings(bootstrap_servers=(f"127.0.0.1:{brokers.port}",)), "source"
+        )
         wanted, offsets = OffsetRange(brokers.kafka.topics[SOURCE].id, TopicPartition(SOURCE, 0), position, end), []
         try:
             await cluster.start()

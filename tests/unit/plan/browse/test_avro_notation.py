@@ -8,7 +8,7 @@ from sluice.schema.schema_text_and_versions import SchemaText
 
 
 def encode(branch, value):
-    return encode_avro(compile_schema(SchemaText("Avro", json.dumps(["null", branch]))), value)
+    return encode_avro(compile_schema(SchemaText(format="Avro", definition=json.dumps(["null", branch]))), value)
 
 
 def test_an_optional_value_may_have_its_branch_around_it():

@@ -15,7 +15,12 @@ from sluice.plan.kafka_types import AclBinding, PartitionDescription, TopicDescr
 NOW = datetime(2026, 12, 1, tzinfo=UTC)
 FIRST, SECOND = TopicPartition("orders", 0), TopicPartition("orders", 1)
 ORDERS = TopicDescription(
-    "orders", "id", (PartitionDescription(0, 1, 0, (1, 2), (1, 2)), PartitionDescription(1, None, 0, (2, 1), (2,)))
+    "orders",
+    "id",
+    (
+        PartitionDescription(id=0, leader=1, leader_epoch=0, replicas=(1, 2), isr=(1, 2)),
+        PartitionDescription(id=1, leader=None, leader_epoch=0, replicas=(2, 1), isr=(2,)),
+    ),
 )
 ENDS = {FIRST: PartitionEnds(10, 100), SECOND: PartitionEnds(0, 50)}
 

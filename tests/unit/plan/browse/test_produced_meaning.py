@@ -16,7 +16,7 @@ from sluice.schema.schema import Schema
 def make_orders(values):
     order = "message Order { Status status = 1; repeated Item items = 2; map<bool, Status> flags = 3; }"
     rest = f"message Item {{ Status status = 1; }} enum Status {{ {values} }}"
-    return Schema("Protobuf", f'syntax = "proto3"; package shop; {order} {rest}')
+    return Schema(format="Protobuf", definition=f'syntax = "proto3"; package shop; {order} {rest}')
 
 
 SOURCE = make_orders("NEW = 0; PAID = 1; SENT = 2;")
@@ -99,7 +99,7 @@ def test_bytes_whose_number_has_no_name_in_the_target_are_refused_if_it_has_that
 def make_times(unit, *, optional=False, word="logicalType"):
     time = {"type": "long", word: unit}
     fields = [{"name": "at", "type": ["null", time] if optional else time}]
-    return Schema("Avro", json.dumps({"type": "record", "name": "Order", "fields": fields}))
+    return Schema(format="Avro", definition=json.dumps({"type": "record", "name": "Order", "fields": fields}))
 
 
 @pytest.mark.parametrize("optional", [False, True])

@@ -30,8 +30,13 @@ FIELDS = {
 }
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": name, "type": of} for name, of in FIELDS.items()]}
 FIRST = {**ORDER, "fields": [{"name": "id", "type": "long"}]}
-VERSIONS = tuple(SchemaVersion(SchemaText("Avro", json.dumps(s)), 6 + n, None, n) for n, s in ((1, FIRST), (2, ORDER)))
-AVRO = RecordSchemas(Schema("Avro", json.dumps(ORDER), "Confluent", 8, versions=VERSIONS))
+VERSIONS = tuple(
+    SchemaVersion(SchemaText(format="Avro", definition=json.dumps(s)), 6 + n, None, n)
+    for n, s in ((1, FIRST), (2, ORDER))
+)
+AVRO = RecordSchemas(
+    Schema(format="Avro", definition=json.dumps(ORDER), framing="Confluent", schema_id=8, versions=VERSIONS)
+)
 AN_ORDER = {
     "id": 2**60 + 1,
     "at": datetime(2013, 1, 1, 5, tzinfo=UTC),
@@ -41,7 +46,7 @@ AN_ORDER = {
     "blob": b"\xff\0",
     "share": float("inf"),
 }
-NUMBERED = RecordSchemas(Schema("JSONSchema", '{"properties": {"n": {"type": "integer"}}}'))
+NUMBERED = RecordSchemas(Schema(format="JSONSchema", definition='{"properties": {"n": {"type": "integer"}}}'))
 AS_JSON = InputFlags(is_json=True)
 
 
@@ -113,7 +118,10 @@ def test_an_id_in_a_header_is_read_and_goes_when_the_value_is_encoded_again():
 
 def test_protobuf_is_encoded_and_decoded_with_its_frame():
     text = 'syntax = "proto3"; message A { int64 n = 1; bytes b = 2; map<int32, bool> m = 3; }'
-    schemas, value = RecordSchemas(Schema("Protobuf", text, "Confluent", 4)), {"n": 1, "b": "/w==", "m": {"2": True}}
+    schemas, value = (
+        RecordSchemas(Schema(format="Protobuf", definition=text, framing="Confluent", schema_id=4)),
+        {"n": 1, "b": "/w==", "m": {"2": True}},
+    )
     raw = parse({"value": value}, schemas).value
     assert raw == bytes.fromhex("0000000004 00 0801 1201ff 1a0408021001")
     assert show(raw, schemas)["value"] == value
@@ -126,7 +134,7 @@ def test_protobufs_own_json_is_taken_and_a_mistake_is_named_by_its_field():
         message A { int64 order_id = 1; google.protobuf.Any any = 2;
         oneof o { google.protobuf.FieldMask m = 3; A a = 4; } }
     """
-    schemas = RecordSchemas(Schema("Protobuf", text))
+    schemas = RecordSchemas(Schema(format="Protobuf", definition=text))
     raw = parse({"value": {"any": {"@type": "x/A", "orderId": "5"}, "m": "a,b"}}, schemas).value
     assert raw == b"\x12\x09\n\3x/A\x12\2\x08\5\x1a\6\n\1a\n\1b"
     for value, problem in (

@@ -56,7 +56,7 @@ def test_a_slip_is_refused_with_its_remedy(line, flags, problem):
 
 def test_indented_json_is_named_as_the_cause_in_a_topic_with_a_schema():
     with pytest.raises(InputLineError, match="continues on the next line"):
-        parse("{", {}, RecordSchemas(Schema("JSONSchema", "{}")))
+        parse("{", {}, RecordSchemas(Schema(format="JSONSchema", definition="{}")))
 
 
 @pytest.mark.parametrize(
@@ -97,5 +97,5 @@ def test_text_is_written_among_bytes_if_its_form_is_stated():
 
 
 def test_a_key_that_is_a_string_by_its_schema_needs_no_quotes():
-    schemas = RecordSchemas(key=Schema("Avro", '"string"', "Confluent", 7))
+    schemas = RecordSchemas(key=Schema(format="Avro", definition='"string"', framing="Confluent", schema_id=7))
     assert parse("b", {"key": "17"}, schemas) == parse("b", {"key": '"17"'}, schemas) == (b"\0\0\0\0\7\x0417", b"b")

@@ -56,18 +56,21 @@ def test_an_empty_result_comes_with_what_the_records_have_instead(typed, key, hi
 
 
 def test_the_extent_of_a_topic_has_its_times_and_offsets():
-    whole = ResolvedRange("", (PartitionSpan(0, 5, 2000), PartitionSpan(1, 0, 0)))
+    whole = ResolvedRange(topic_id="", spans=(PartitionSpan(0, 5, 2000), PartitionSpan(1, 0, 0)))
     assert describe_extent(whole, [1_359_676_800_000, 1_357_000_000_000]) == (
         "the topic has records from 2013-01-01T00:26:40Z to 2013-02-01T00:00:00Z, at offsets 5 to 1,999"
     )
-    assert describe_extent(ResolvedRange("", (PartitionSpan(0, 5, 5),)), []) == "the topic has no records any more"
+    assert (
+        describe_extent(ResolvedRange(topic_id="", spans=(PartitionSpan(0, 5, 5),)), [])
+        == "the topic has no records any more"
+    )
 
 
 def test_a_word_in_hex_is_bytes_only_where_the_topic_has_bytes():
-    typed = SearchSelection(["0xab12"])
+    typed = SearchSelection(keys=["0xab12"])
     assert resolve_words(typed, RecordSchemas(), make_sample(b"0xcd34")) == typed
     assert resolve_words(typed, RecordSchemas(), make_sample(b"\xcd\x34")).cel == 'keyHex in ["ab12"]'
-    both = resolve_words(SearchSelection(["0xab12"], headers=["id=0x05"]), RecordSchemas(), make_sample(b"0xcd34"))
+    both = resolve_words(SearchSelection(keys=["0xab12"], headers=["id=0x05"]), RecordSchemas(), make_sample(b"0xcd34"))
     assert (both.encode(both.keys[0]), both.headers) == (b"0xab12", ["id=0x05"])
 
 
@@ -78,21 +81,28 @@ def test_a_replay_that_takes_hex_as_text_says_so():
 
 
 def test_a_key_with_a_schema_is_searched_in_each_version_that_it_fits():
-    versions = tuple(SchemaVersion(SchemaText("Avro", text), n) for n, text in ((1, '"int"'), (2, '"long"')))
-    schemas = RecordSchemas(key=Schema("Avro", '"long"', "Confluent", 2, versions=versions))
-    assert resolve_words(SearchSelection(["3"]), schemas, []).keys == ["0x000000000106", "0x000000000206"]
-    assert "0x06" in resolve_words(SearchSelection(["3"]), schemas, make_sample(b"\6", [("__key_schema_id", b"")])).keys
+    versions = tuple(
+        SchemaVersion(SchemaText(format="Avro", definition=text), n) for n, text in ((1, '"int"'), (2, '"long"'))
+    )
+    schemas = RecordSchemas(
+        key=Schema(format="Avro", definition='"long"', framing="Confluent", schema_id=2, versions=versions)
+    )
+    assert resolve_words(SearchSelection(keys=["3"]), schemas, []).keys == ["0x000000000106", "0x000000000206"]
+    assert (
+        "0x06"
+        in resolve_words(SearchSelection(keys=["3"]), schemas, make_sample(b"\6", [("__key_schema_id", b"")])).keys
+    )
     with pytest.raises(ValueError, match="--key a doesn't match any version"):
-        resolve_words(SearchSelection(["a"]), schemas, [])
+        resolve_words(SearchSelection(keys=["a"]), schemas, [])
 
 
 @pytest.mark.parametrize(("keys", "refusal"), [(["0011"], "no key.* starts with 0x"), (["0x1"], "two hexadecimal")])
 def test_hex_without_valid_bytes_is_refused(keys, refusal):
     with pytest.raises(ValueError, match=refusal):
-        SearchSelection(keys, hex=True).check()
+        SearchSelection(keys=keys, hex=True).check()
 
 
 def test_the_example_of_a_value_is_one_that_the_schema_can_read():
-    decoder = RecordDecoder(RecordSchemas(Schema("Avro", '"string"')))
+    decoder = RecordDecoder(RecordSchemas(Schema(format="Avro", definition='"string"')))
     sample = [decoder.decode(RawRecord(0, 0, 0, None, value, ())) for value in (b"\x02a", b"\xff")]
     assert list(describe_sample(SearchSelection(where="value == 'b'"), sample)) == ['a value looks like "a"']

@@ -66,8 +66,8 @@ def test_a_replay_takes_a_text_and_a_policy_for_errors() -> None:
 
 
 def test_the_replay_goes_on_behind_a_snapshots_deleted_records_as_the_search_did() -> None:
-    resolved = ResolvedRange("", (), start="snapshot:a", expired=True)
-    flags = list_replay_flags(resolved, SearchSelection(keys=["-n"]), SearchProgress(0))
+    resolved = ResolvedRange(topic_id="", spans=(), start="snapshot:a", expired=True)
+    flags = list_replay_flags(resolved, SearchSelection(keys=["-n"]), SearchProgress(offsets=0))
     assert flags == ["--from", "snapshot:a", "--key=-n", "--skip-expired"]
 
 
@@ -87,8 +87,11 @@ def test_an_expression_with_a_string_is_printed_as_people_type_it() -> None:
 
 
 def test_a_share_is_never_rounded_up_to_all() -> None:
-    assert SearchProgress(1000, 999, 1).describe() == "found 1 record; read 999 of 1,000 offsets in the range (99%)"
-    assert SearchProgress(0).describe() == "found 0 records; the range is empty"
+    assert (
+        SearchProgress(offsets=1000, read=999, matches=1).describe()
+        == "found 1 record; read 999 of 1,000 offsets in the range (99%)"
+    )
+    assert SearchProgress(offsets=0).describe() == "found 0 records; the range is empty"
 
 
 @pytest.mark.parametrize(
@@ -100,9 +103,13 @@ def test_an_empty_flag_does_not_make_a_replay_of_everything(flags: SelectionFlag
 
 
 def test_a_key_as_it_is_shown_is_refused_where_keys_have_schema_ids() -> None:
-    framed = Schema("Avro", '"string"', key_framing="Confluent")
-    for selection in (SearchSelection(["a"]), SearchSelection(key_prefixes=["a"]), SearchSelection(key_regex="^a")):
-        selection.check_keys(Schema("Avro", '"string"'))
+    framed = Schema(format="Avro", definition='"string"', key_framing="Confluent")
+    for selection in (
+        SearchSelection(keys=["a"]),
+        SearchSelection(key_prefixes=["a"]),
+        SearchSelection(key_regex="^a"),
+    ):
+        selection.check_keys(Schema(format="Avro", definition='"string"'))
         with pytest.raises(ValueError, match="use --key-regex"):
             selection.check_keys(framed)
     SearchSelection(key_regex="a$").check_keys(framed)
@@ -113,4 +120,7 @@ def test_a_key_as_it_is_shown_is_refused_where_keys_have_schema_ids() -> None:
     [("Bern", None, False), ("Zürich", None, True), ('"city":"Bern"', "JSONSchema", True), ("17", "Avro", True)],
 )
 def test_a_text_that_values_may_have_in_another_form_gets_a_note(text: str, form: str | None, is_noted: bool) -> None:
-    assert bool(SearchSelection(text=text).describe_unseen_text(Schema(form, "{}") if form else None)) == is_noted
+    assert (
+        bool(SearchSelection(text=text).describe_unseen_text(Schema(format=form, definition="{}") if form else None))
+        == is_noted
+    )

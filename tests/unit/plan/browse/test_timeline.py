@@ -53,7 +53,16 @@ def test_any_range_gets_round_buckets_that_cover_it_and_can_be_printed() -> None
 def test_one_record_gets_one_bucket_and_no_record_gets_none() -> None:
     curves = {0: PartitionCurve([(7, 5000)], 8)}
     assert count_offsets(curves, choose_edges(curves, None, None, 80)) == [1]
-    empty = TopicTimeline("t", "me", choose_edges({}, 5, None, 80), [], "lookup", True, [], []).as_json()
+    empty = TopicTimeline(
+        topic="t",
+        identity="me",
+        edges=choose_edges({}, 5, None, 80),
+        counts=[],
+        method="lookup",
+        complete=True,
+        marks=[],
+        notes=[],
+    ).as_json()
     assert (empty["start"], empty["bucketMs"], empty["buckets"]) == (None, None, [])
 
 

@@ -37,12 +37,12 @@ def partition(
     adding: set[int] | None = None,
 ) -> PartitionState:
     return PartitionState(
-        TopicPartition(name, 0),
-        frozenset(replicas),
-        frozenset(replicas if isr is None else isr),
-        min_isr,
-        frozenset(replicas if staying is None else staying),
-        frozenset(adding or ()),
+        name=TopicPartition(name, 0),
+        replicas=frozenset(replicas),
+        isr=frozenset(replicas if isr is None else isr),
+        min_isr=min_isr,
+        staying=frozenset(replicas if staying is None else staying),
+        adding=frozenset(adding or ()),
     )
 
 

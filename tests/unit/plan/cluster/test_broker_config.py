@@ -34,13 +34,15 @@ LISTENERS = [
 
 def node(*roles: Role, rack: str | None = None, id: int = 7) -> Node:
     pool = NodePool(name="p", roles=list(roles), replicas=1, storage=Storage(size="1Gi"), rack=rack)
-    return Node("demo", "here", pool, id)
+    return Node(cluster="demo", namespace="here", pool=pool, id=id)
 
 
 def properties(of: Node, brokers: int = 3, **config: str) -> dict[str, str]:
     advertised = {"tls": "b.example:9093", "scram": "b.example:9094"}
     keys = {key.replace("_", "."): value for key, value in config.items()}
-    text = server_properties(of, endpoints(of, LISTENERS, advertised), ClusterConfig(CONTROLLERS, brokers, keys))
+    text = server_properties(
+        of, endpoints(of, LISTENERS, advertised), ClusterConfig(controllers=CONTROLLERS, brokers=brokers, config=keys)
+    )
     return dict(line.split("=", 1) for line in text.splitlines())
 
 
@@ -132,9 +134,9 @@ def test_what_the_operator_sees_to_is_changed_apart_from_what_the_user_may_have_
 @given(st.text(max_size=20), st.text(max_size=20))
 def test_no_key_or_value_can_smuggle_in_another_line(key: str, value: str) -> None:
     of = node(Role.BROKER)
-    plain = server_properties(of, endpoints(of, [], {}), ClusterConfig(CONTROLLERS, 1, {}))
+    plain = server_properties(of, endpoints(of, [], {}), ClusterConfig(controllers=CONTROLLERS, brokers=1, config={}))
     added = {"some.key": value, f"{key}\nauthorizer.class.name": "", f"super.users{key} ": value}
-    text = server_properties(of, endpoints(of, [], {}), ClusterConfig(CONTROLLERS, 1, added))
+    text = server_properties(of, endpoints(of, [], {}), ClusterConfig(controllers=CONTROLLERS, brokers=1, config=added))
     # Keys that no Kafka configuration has aren't written at all: Java reads "super.users " as super.users.
     assert text.count("\n") == plain.count("\n") + 1
     assert "\r" not in text

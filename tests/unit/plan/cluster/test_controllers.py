@@ -137,7 +137,7 @@ def test_each_way_leads_to_the_wanted_voters_and_never_loses_the_majority(before
 
 def departure(told: Mapping[int, bool], seen: QuorumDescription | None, **said: bool) -> LeavingControllers:
     usual = {"settled": True, "draining": False, "forgets": True}
-    return LeavingControllers(told, named(5, 6, 7), seen, **{**usual, **said})
+    return LeavingControllers(stop_requested=told, wanted=named(5, 6, 7), quorum=seen, **{**usual, **said})
 
 
 @pytest.mark.parametrize(

@@ -115,7 +115,11 @@ def test_a_pod_is_disrupted_if_it_is_deleted_replaced_or_has_stopped_serving() -
 
 def test_a_replica_or_a_controller_that_is_behind_is_noticed_though_all_pods_are_ready() -> None:
     def topics(*isr: int) -> list[TopicDescription]:
-        return [TopicDescription("orders", "", (PartitionDescription(0, 0, 0, (0, 1, 2), isr),))]
+        return [
+            TopicDescription(
+                "orders", "", (PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0, 1, 2), isr=isr),)
+            )
+        ]
 
     assert all_in_sync(topics(2, 0, 1), quorum())
     assert not all_in_sync(topics(0, 1), quorum())

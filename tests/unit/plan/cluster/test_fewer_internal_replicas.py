@@ -7,7 +7,7 @@ OFFSETS = "__consumer_offsets"
 
 
 def plan(isr, others=(), config=None):
-    partitions = (PartitionDescription(0, isr[0], 1, (2, 0, 1), isr),)
+    partitions = (PartitionDescription(id=0, leader=isr[0], leader_epoch=1, replicas=(2, 0, 1), isr=isr),)
     topics = {name: TopicDescription(name, name, partitions) for name in (OFFSETS, *others)}
     moves = plan_fewer_replicas(topics, wanted_copies(config or {}, 2, ()), 2, leaving={2})
     return moves.get(TopicPartition(OFFSETS, 0))

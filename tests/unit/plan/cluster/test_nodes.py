@@ -34,7 +34,7 @@ from sluice.plan.cluster.kafka_version import first_version, target_version
 from sluice.versions import DEFAULT_KAFKA_VERSION
 
 POOL = NodePool(name="n", roles=[Role.BROKER, Role.CONTROLLER], replicas=3, storage=Storage(size="1Gi"))
-NODES = [Node("demo", "here", POOL, number) for number in range(3)]
+NODES = [Node(cluster="demo", namespace="here", pool=POOL, id=number) for number in range(3)]
 
 
 def spec(version: str | None = None) -> MessagingClusterSpec:
@@ -139,7 +139,7 @@ def test_services_that_hold_ports_of_others_go_first(
     before: dict[str, dict[str, int]], after: dict[str, dict[str, int]], gone: set[str]
 ) -> None:
     """Kubernetes refuses a Service whose node port another one has."""
-    one = [Node("demo", "here", POOL, 0)]
+    one = [Node(cluster="demo", namespace="here", pool=POOL, id=0)]
     present, desired = (
         listener_services("demo", "here", [outside(name, ports) for name, ports in said.items()], one, {}, {})
         for said in (before, after)
@@ -148,7 +148,7 @@ def test_services_that_hold_ports_of_others_go_first(
 
 
 def test_a_port_is_free_again_for_others_when_its_listener_is_no_longer_reached_from_outside() -> None:
-    one = [Node("demo", "here", POOL, 0)]
+    one = [Node(cluster="demo", namespace="here", pool=POOL, id=0)]
     present = listener_services("demo", "here", [outside("a", {"0": 30100})], one, {}, {})
     inside = [outside("b", {"0": 30100}), outside("a", {}, ListenerType.CLUSTER_IP)]
     found = find_blocking_services(listener_services("demo", "here", inside, one, {}, {}), present)
@@ -180,7 +180,7 @@ def test_volumes_of_which_nothing_is_known_stay() -> None:
 
 
 def test_names_that_kubernetes_would_refuse_are_told_before_anything_is_made() -> None:
-    problem = long_names_problem("a" * 60, [Node("a" * 60, "here", POOL, 0)])
+    problem = long_names_problem("a" * 60, [Node(cluster="a" * 60, namespace="here", pool=POOL, id=0)])
     assert problem is not None
     assert "the limit is 52" in problem.message
     assert long_names_problem("demo", NODES) is None

@@ -35,7 +35,9 @@ def test_only_a_listener_with_the_same_address_and_port_serves_the_clients_of_a_
 
 def test_after_a_rollback_the_status_lists_the_old_listener_in_place_of_the_new_one():
     before = [ListenerStatus(name=name, bootstrap_servers=f"{name}:1") for name in ("new", "old", "older")]
-    addresses = Addresses({}, {"new": "new:1"}, {}, removed=frozenset({"old"}), abandoned=frozenset({"new"}))
+    addresses = Addresses(
+        advertised={}, bootstrap={"new": "new:1"}, hosts={}, removed=frozenset({"old"}), abandoned=frozenset({"new"})
+    )
     assert list_listener_statuses([Listener(name="new", port=9093)], before, addresses, served=()) == [before[1]]
 
 

@@ -15,7 +15,7 @@ from sluice.plan.cluster.addresses import listener_addresses
 from sluice.plan.cluster.tls_route_status import Gateway, gateways_of, route_problems, unserved_listeners
 
 POOL = NodePool(name="n", roles=[Role.BROKER], replicas=2, storage=Storage(size="1Gi"))
-BROKERS = [Node("demo", "here", POOL, number) for number in range(2)]
+BROKERS = [Node(cluster="demo", namespace="here", pool=POOL, id=number) for number in range(2)]
 PUBLIC = Listener.model_validate(
     {
         "name": "public",

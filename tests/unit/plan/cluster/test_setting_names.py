@@ -112,7 +112,7 @@ def test_the_ready_condition_reports_stored_settings_but_not_those_of_plugins():
 
 def test_the_doctor_has_a_note_on_each_name():
     cluster = make_cluster({"retention.ms": "1", "cruise.control.metrics.topic": "x", "num.partitions": "6"})
-    findings = diagnose_cluster(ClusterFacts(key_of(cluster), cluster), NOW)
+    findings = diagnose_cluster(ClusterFacts(key=key_of(cluster), cluster=cluster), NOW)
     notes = {finding.reason: finding.what for finding in findings if finding.severity is Severity.NOTE}
     assert notes["IgnoredSetting"] == RETENTION
     assert notes["UnknownSetting"].startswith("cruise.control.metrics.topic ")

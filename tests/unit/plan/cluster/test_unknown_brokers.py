@@ -9,7 +9,9 @@ def warn(nodes, replicas):
     """Brokers 0 to 2 serve, and 3 and 4 are down."""
     registered = [Broker(id_, "host", 9091, None, id_ > 2) for id_ in range(5)]
     placed, serving = frozenset(replicas), frozenset({0, 1, 2})
-    partition = PartitionState(TopicPartition("orders", 0), placed, placed & serving, 2, placed)
+    partition = PartitionState(
+        name=TopicPartition("orders", 0), replicas=placed, isr=placed & serving, min_isr=2, staying=placed
+    )
     return warn_of_unknown_brokers(
         nodes, registered, KafkaState(serving, QuorumDescription(0, 1, 0, (), ()), [partition])
     )

@@ -31,10 +31,10 @@ PEERS = {"clientPeers": [{"podSelector": {}}]}
 
 def build_properties(*listeners):
     cluster = make_cluster(listeners=list(listeners))
-    node = Node("demo", "ns", cluster.spec.node_pools[0], 0)
+    node = Node(cluster="demo", namespace="ns", pool=cluster.spec.node_pools[0], id=0)
     advertised = {listener["name"]: f"host:{listener['port']}" for listener in listeners}
     endpoints = broker_config.endpoints(node, cluster.spec.listeners, advertised)
-    shared = broker_config.ClusterConfig(["host:9090"], 1, tokens=broker_settings(cluster, {}))
+    shared = broker_config.ClusterConfig(controllers=["host:9090"], brokers=1, tokens=broker_settings(cluster, {}))
     return broker_config.server_properties(node, endpoints, shared)
 
 
@@ -80,7 +80,7 @@ def test_the_security_of_every_kind_of_listener_is_read_back_from_the_settings()
 def test_the_status_describes_the_brokers_through_a_change_and_its_rollback():
     secured = {"name": "plain", "port": 9092}
     listeners = make_cluster(listeners=[secured]).spec.listeners
-    addresses = Addresses({}, {"plain": "host:9092"}, {})
+    addresses = Addresses(advertised={}, bootstrap={"plain": "host:9092"}, hosts={})
     entries = [ListenerStatus(name="plain", bootstrap_servers="host:9092", authentication="None", tls=False)]
     seen = []
     for brokers in ([PLAIN, PLAIN], [secured, PLAIN], [secured, secured], [secured, PLAIN], [PLAIN, PLAIN]):

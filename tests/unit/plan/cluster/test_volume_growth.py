@@ -52,7 +52,9 @@ def full_pod(gib, *, ready=False, minutes_old=1000):
 
 
 def plan(samples=(), of=None, grow_to="2Ti", **more):
-    return plan_growth(GrowingVolume(of or claim(), grow_to, samples=samples, **{"classes": CLASSES, **more}), NOW)
+    return plan_growth(
+        GrowingVolume(claim=of or claim(), grow_to=grow_to, samples=samples, **{"classes": CLASSES, **more}), NOW
+    )
 
 
 def test_a_disk_in_balance_grows_by_half_once_four_fifths_are_used():
@@ -183,7 +185,7 @@ def test_a_volume_at_or_above_the_limit_stays_as_it_is(grow_to):
 def test_a_pod_that_keeps_the_file_system_from_growing_is_replaced_once_and_only_if_kafka_is_down():
     def is_replaced(pod, minutes):
         pending = claim("500Gi", "750Gi", conditions=[condition("FileSystemResizePending", minutes_ago=minutes)])
-        return needs_new_pod(GrowingVolume(pending, "2Ti", pod), NOW)
+        return needs_new_pod(GrowingVolume(claim=pending, grow_to="2Ti", pod=pod), NOW)
 
     assert is_replaced(full_pod(500), 10)
     assert not is_replaced(full_pod(500), 1)

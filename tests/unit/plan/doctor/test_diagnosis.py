@@ -438,7 +438,15 @@ def test_a_pod_that_is_not_ready_is_never_passed_over_in_silence(some: Body) -> 
 
 def test_the_order_does_not_depend_on_the_order_of_what_was_seen() -> None:
     def one(gravity: Severity, name: str, since: datetime | None) -> DoctorFinding:
-        return DoctorFinding(gravity, Key("Pod", "demo", name), "R", "w", "b", "kubectl", since)
+        return DoctorFinding(
+            severity=gravity,
+            about=Key("Pod", "demo", name),
+            reason="R",
+            what="w",
+            blocks="b",
+            next="kubectl",
+            since=since,
+        )
 
     first = one(Severity.ERROR, "b", NOW - timedelta(hours=1))
     findings = [
@@ -465,7 +473,7 @@ def test_a_sidecar_that_fails_holds_up_no_partition() -> None:
 
 def test_partitions_that_take_no_writes_are_found_though_every_pod_runs() -> None:
     seen = ClusterFacts(
-        KEY,
+        key=KEY,
         cluster=make_object("MessagingCluster", status="True"),
         operators=[operator()],
         unwritable=UnwritableCounts(2, 5),

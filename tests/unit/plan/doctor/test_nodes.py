@@ -26,7 +26,9 @@ def findings(*ready: bool, since: str, replays: list[dict[str, Any]] | None = No
         for n, up in enumerate(ready)
         if up
     ]
-    return diagnose_cluster(ClusterFacts(KEY, cluster, objects=replays or [], pods=pods, operators=[operator()]), NOW)
+    return diagnose_cluster(
+        ClusterFacts(key=KEY, cluster=cluster, objects=replays or [], pods=pods, operators=[operator()]), NOW
+    )
 
 
 def told(found: list[DoctorFinding]) -> list[tuple[Severity, str]]:
@@ -65,7 +67,7 @@ def test_settings_that_cannot_work_together_are_told_though_the_cluster_is_ready
     pool = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
     greedy = {**pool, "jvm": {"heap": "4g"}, "resources": {"limits": {"memory": "2Gi"}}}
     for spec, reasons in (({"nodePools": [pool]}, []), ({"nodePools": [greedy]}, ["ContradictorySettings"])):
-        found = diagnose_cluster(ClusterFacts(KEY, {**cluster, "spec": spec}, operators=[operator()]), NOW)
+        found = diagnose_cluster(ClusterFacts(key=KEY, cluster={**cluster, "spec": spec}, operators=[operator()]), NOW)
         assert [one.reason for one in found] == reasons
 
 
@@ -74,7 +76,7 @@ def test_a_cluster_that_was_stopped_for_the_night_is_no_failure_and_can_be_start
     cluster = make_object("MessagingCluster", "Paused", **paused)
     cluster["status"]["nodes"] = [{"name": f"kafka-nodes-{n}", "pool": "nodes", "ready": True} for n in range(3)]
     topics = [make_object(reason="ClusterNotReady"), make_object("User", "Conflict")]
-    found = diagnose_cluster(ClusterFacts(KEY, cluster, objects=topics, operators=[operator()]), NOW)
+    found = diagnose_cluster(ClusterFacts(key=KEY, cluster=cluster, objects=topics, operators=[operator()]), NOW)
     assert told(found) == [
         (Severity.ERROR, "Conflict"),
         (Severity.WARNING, "Stopped"),
@@ -83,5 +85,5 @@ def test_a_cluster_that_was_stopped_for_the_night_is_no_failure_and_can_be_start
     assert found[1].next == "kubectl -n demo annotate messagingclusters.sluice.dev kafka sluice.dev/paused-"
     one = {"metadata": {"name": "kafka-nodes-0-0", "namespace": "demo", "creationTimestamp": OLD}}
     running = {**one, "status": {"conditions": [{"type": "Ready", "status": "True"}]}}
-    some = diagnose_cluster(ClusterFacts(KEY, cluster, pods=[running], operators=[operator()]), NOW)
+    some = diagnose_cluster(ClusterFacts(key=KEY, cluster=cluster, pods=[running], operators=[operator()]), NOW)
     assert [one.reason for one in some] == ["NoPod", "NoPod", "Paused"], "somebody wanted only a pause"

@@ -24,11 +24,11 @@ def places(*replays: CopyingReplay, key: bytes = b"ann") -> list[str]:
 
 
 def local(said: dict[str, Any], **more: bool) -> CopyingReplay:
-    return CopyingReplay("shop/job", HERE.cluster, HERE.cluster, said, **more)
+    return CopyingReplay(job="shop/job", source=HERE.cluster, target=HERE.cluster, spec=said, **more)
 
 
 def test_copies_of_copies_are_followed_across_clusters_and_circles_end() -> None:
-    away = CopyingReplay("shop/away", HERE.cluster, "kafka/far", copy("archive", "customers"))
+    away = CopyingReplay(job="shop/away", source=HERE.cluster, target="kafka/far", spec=copy("archive", "customers"))
     circle = local(copy("archive", "customers"))
     assert places(away, circle, local(copy("customers", "archive")), local(copy("orders", "bills"))) == [
         "topic archive",

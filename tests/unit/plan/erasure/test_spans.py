@@ -11,7 +11,7 @@ from sluice.plan.erasure.key_search import (
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
 
 PARTITIONS = tuple(
-    PartitionDescription(number, leader=1, leader_epoch=0, replicas=(1, 2), isr=(1, 2)) for number in range(3)
+    PartitionDescription(id=number, leader=1, leader_epoch=0, replicas=(1, 2), isr=(1, 2)) for number in range(3)
 )
 TOPIC = TopicDescription(name="customers", id="id", internal=False, partitions=PARTITIONS)
 PLACES = [RecordPlace(partition=0, offset=5), RecordPlace(partition=2, offset=9)]

@@ -31,7 +31,9 @@ def topics(a: int = 2, **ids: Any) -> dict[str, TopicDescription]:
     """Topic a with so many partitions, and b with one."""
     return {
         name: TopicDescription(
-            name, ids.get(name, name), tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in parts)
+            name,
+            ids.get(name, name),
+            tuple(PartitionDescription(id=n, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)) for n in parts),
         )
         for name, parts in (("a", range(a)), ("b", range(1)))
     }

@@ -14,7 +14,7 @@ SENT = BatchTime(7, 7, 1000, control=False)
 
 def search_up_to(end, times):
     found = RecordTimes(6, end, list(times), list(times.values()))
-    return OldestSearch(6, 6, gaps=GAPS).add(found, end)
+    return OldestSearch(start=6, position=6, gaps=GAPS).add(found, end)
 
 
 @pytest.mark.parametrize("end", [8, 9])

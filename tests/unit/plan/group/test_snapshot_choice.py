@@ -36,11 +36,11 @@ def taken(minutes: float, offset: int = 250, group: str = "billing") -> Snapshot
     time = TEN + timedelta(minutes=minutes)
     positions = {TopicPartition("source", 0): offset}
     return Snapshot(
-        make_snapshot_name(group, time, SnapshotCause.SCHEDULE),
-        group,
-        format_time(time),
-        {"source": "id-source"},
-        positions,
+        name=make_snapshot_name(group, time, SnapshotCause.SCHEDULE),
+        group=group,
+        taken_at=format_time(time),
+        topic_ids={"source": "id-source"},
+        positions=positions,
     )
 
 

@@ -29,13 +29,16 @@ class Cluster:
 
     def seen(self) -> HoldFacts:
         topics = {
-            name: TopicDescription(name, f"id-{name}", (PartitionDescription(0, 0, 0, (0,), (0,)),)) for name in TOPICS
+            name: TopicDescription(
+                name, f"id-{name}", (PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)),)
+            )
+            for name in TOPICS
         }
         config = {
             name: {"cleanup.policy": ConfigValue("delete" if own is None else own, own is not None)}
             for name, own in self.policies.items()
         }
-        return HoldFacts(topics, config, frozenset(self.rules), frozenset(self.rules))
+        return HoldFacts(topics=topics, config=config, denied=frozenset(self.rules), known=frozenset(self.rules))
 
     def do(self, step: HoldStep) -> None:
         assert sum(map(bool, (step.memories, step.deny, step.allow, step.config))) == 1

@@ -60,7 +60,7 @@ def test_a_topic_has_what_was_set_on_it_and_applying_it_does_nothing() -> None:
         PartitionDescription(id=n, leader=0, leader_epoch=0, replicas=(0, 1), isr=(0, 1), offline=()) for n in range(3)
     )
     values = {key: ConfigValue(value, overridden=True) for key, value in config.items()}
-    seen = ObservedTopic(TopicDescription("Orders", "id", partitions), values)
+    seen = ObservedTopic(topic=TopicDescription("Orders", "id", partitions), config=values)
     spec = KINDS["Topic"].spec.model_validate(manifest["spec"])
     plan = plan_topic("Orders", spec, [], seen, [])  # type: ignore[arg-type]
     assert not plan.due

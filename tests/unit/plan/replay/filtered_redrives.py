@@ -10,7 +10,7 @@ from sluice.plan.replay.position.offset_metadata import Counts
 
 NOW = datetime(2026, 11, 24, tzinfo=UTC)
 SOME = HandledOffsets(14, OffsetRanges.parse("0-3,5-8,10-13"))
-SENT = Counts(12, 900, filtered=2)
+SENT = Counts(records=12, bytes=900, filtered=2)
 
 
 def make_plan(*ends):

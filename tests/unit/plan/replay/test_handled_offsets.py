@@ -36,13 +36,13 @@ def test_handled_offsets_share_the_metadata_with_everything_else(some, pause):
     handled = HandledOffsets(2**62 + 1, OffsetRanges.of((offset, offset + 1) for offset in some))
     problems = (ProblemCount(ExpressionProblem.NOT_JSON, 1, 4, "handled,1|;"),)
     counts = replace(SENT, problems=problems, samples=(invalid_sample(4, ";h=handled,2|"),))
-    position = Position(handled.until, counts, pause=pause, event=5, handled=handled)
+    position = Position(offset=handled.until, counts=counts, pause=pause, event=5, handled=handled)
     assert reread(position) == position
 
 
 def test_damaged_metadata_gives_no_error_and_no_offset_beyond_its_position():
     chance = random.Random(1)  # noqa: S311
-    whole = Position(14, SENT, pause="lag:7", handled=SOME).metadata
+    whole = Position(offset=14, counts=SENT, pause="lag:7", handled=SOME).metadata
     pieces = [*"0123456789,|;-= ", "", "handled,", "problems,", ";h=", "٣", "9" * 30]
     readable = 0
     for _ in range(5000):
@@ -60,7 +60,7 @@ def test_damaged_metadata_gives_no_error_and_no_offset_beyond_its_position():
 def test_the_metadata_stays_within_kafkas_limit_and_the_counts_come_first():
     handled = HandledOffsets(0).add(scatter(499), 999)
     samples = tuple(invalid_sample(offset, "ü" * 500) for offset in range(10))
-    position = Position(999, replace(SENT, samples=samples), handled=handled)
+    position = Position(offset=999, counts=replace(SENT, samples=samples), handled=handled)
     assert reread(position).handled == handled is not None
 
     problems = tuple(ProblemCount(cause, 10**12, 10**12, "ü" * 500) for cause in ExpressionProblem)
@@ -85,10 +85,10 @@ def test_a_worker_continues_only_ranges_that_reach_its_position(committed, posit
 def test_a_partition_whose_ranges_are_unknown_is_named_in_every_result():
     plan = make_plan(14, 14, 14, 14)
     positions = {
-        ("", 0): CommittedPosition(14, SENT, handled=SOME),
-        ("", 1): CommittedPosition(14, SENT),
-        ("", 2): CommittedPosition(14, Counts(14)),
-        ("", 3): CommittedPosition(14, Counts(filtered=14)),
+        ("", 0): CommittedPosition(offset=14, counts=SENT, handled=SOME),
+        ("", 1): CommittedPosition(offset=14, counts=SENT),
+        ("", 2): CommittedPosition(offset=14, counts=Counts(records=14)),
+        ("", 3): CommittedPosition(offset=14, counts=Counts(filtered=14)),
     }
     assert collect_handled(plan, positions) == {0: SOME.offsets, 2: OffsetRanges.between(0, 14), 3: OffsetRanges()}
     measured, _ = measure_progress(plan, positions, None, NOW)
@@ -97,7 +97,9 @@ def test_a_partition_whose_ranges_are_unknown_is_named_in_every_result():
     assert "completed with warnings" in describe_outcome("orders", plan, measured)
     assert clause in report_failed(Reason.WORKER_FAILED, "it failed", measured).message
 
-    entry = LedgerEntry("key", LedgerState.STARTED, "uid", plan, 0, "").with_handled(positions)
+    entry = LedgerEntry(
+        key="key", state=LedgerState.STARTED, uid="uid", plan=plan, max_batch_bytes=0, at=""
+    ).with_handled(positions)
     stored = LedgerEntry.from_json("key", entry.with_outcome(LedgerState.COMPLETED, "uid", "", measured).to_json())
     forgotten = measured.model_copy(update={"unrecorded_partitions": None})
     assert stored.apply_counts(forgotten).unrecorded_partitions == [1]
@@ -106,16 +108,18 @@ def test_a_partition_whose_ranges_are_unknown_is_named_in_every_result():
 def test_the_ranges_of_a_thousand_partitions_dont_make_the_ledger_entry_too_large():
     plan = make_plan(*[10**12 + 1000] * 1000)
     offsets = OffsetRanges.of((10**12 + 3 * number, 10**12 + 3 * number + 2) for number in range(300))
-    position = CommittedPosition(10**12 + 1000, SENT, handled=HandledOffsets(10**12 + 1000, offsets))
+    position = CommittedPosition(offset=10**12 + 1000, counts=SENT, handled=HandledOffsets(10**12 + 1000, offsets))
     positions = {part.place: position for part in plan.partitions}
-    entry = LedgerEntry("key", LedgerState.COMPLETED, "uid", plan, 0, "").with_handled(positions)
+    entry = LedgerEntry(
+        key="key", state=LedgerState.COMPLETED, uid="uid", plan=plan, max_batch_bytes=0, at=""
+    ).with_handled(positions)
     assert len(entry.to_json()) < 500_000
     assert len(measure_progress(plan, positions, None, NOW)[0].unrecorded_partitions) == 1000 - len(entry.handled)
 
 
 def test_progress_doesnt_count_the_gaps():
     plan = with_gaps(make_plan(14), {0: OffsetRanges.parse("1-8,10-13")})
-    progress = [measure_progress(plan, {("", 0): CommittedPosition(at)}, None, NOW)[0] for at in (0, 5, 10, 14)]
+    progress = [measure_progress(plan, {("", 0): CommittedPosition(offset=at)}, None, NOW)[0] for at in (0, 5, 10, 14)]
     assert [(one.offsets_done, one.percent) for one in progress] == [(0, 0), (1, 50), (2, 100), (2, 100)]
 
 

@@ -24,7 +24,7 @@ from tests.unit.plan.replay.finished_replays import plan, progress
 WARNED = "the replay completed with warnings: "
 ANOTHER = ReplayWarning(WarningCode.RECOMPRESSED, "the beginning of it is deleted: this replay copies them again")
 """Its words are those by which earlier releases recognized other warnings."""
-SHARED = SharedOffsets("shop/first", "orders", "by 2026-11-24T12:00:00Z", copied=5)
+SHARED = SharedOffsets(job="shop/first", target="orders", when="by 2026-11-24T12:00:00Z", copied=5)
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ SIZES = (100, 80, 60, 40)
 
 
 def planned(parallelism: int = 2) -> ReplayPlan:
-    partitions = [SourcePartition(0, size, size) for size in SIZES]
+    partitions = [SourcePartition(earliest=0, stable=size, latest=size) for size in SIZES]
     plan = plan_replay(spec(parallelism=parallelism), [make_input(*partitions)], NOW).plan
     assert plan is not None
     return plan
@@ -27,7 +27,7 @@ def planned(parallelism: int = 2) -> ReplayPlan:
 
 def begun(*offsets: int) -> dict[Place, CommittedPosition]:
     return {
-        ("", number): CommittedPosition(offset, Counts(offset, 0))
+        ("", number): CommittedPosition(offset=offset, counts=Counts(records=offset, bytes=0))
         for number, offset in enumerate(offsets or (0,) * len(SIZES))
     }
 

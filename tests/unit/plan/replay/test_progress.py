@@ -39,8 +39,14 @@ PLAN = ReplayPlan(
 )
 FIRST: Place = ("", 0)
 SECOND: Place = ("", 1)
-HALF = {FIRST: CommittedPosition(350, Counts(200, 2000)), SECOND: CommittedPosition(250, Counts(250, 2500))}
-ALL = {FIRST: CommittedPosition(600, Counts(400, 4000)), SECOND: CommittedPosition(505, Counts(500, 5000))}
+HALF = {
+    FIRST: CommittedPosition(offset=350, counts=Counts(records=200, bytes=2000)),
+    SECOND: CommittedPosition(offset=250, counts=Counts(records=250, bytes=2500)),
+}
+ALL = {
+    FIRST: CommittedPosition(offset=600, counts=Counts(records=400, bytes=4000)),
+    SECOND: CommittedPosition(offset=505, counts=Counts(records=500, bytes=5000)),
+}
 AT_WORK = JobState(exist=True)
 FAILED = JobState(True, (Reason.WORKER_FAILED, "they failed"))
 
@@ -89,7 +95,7 @@ def test_a_missing_position_fails_even_before_workers_are_started() -> None:
 def test_a_position_that_went_back_fails_it(
     workers: JobState, lower_bounds: Mapping[Place, int], place: Place, offset: int
 ) -> None:
-    moved = ALL | {place: CommittedPosition(offset)}
+    moved = ALL | {place: CommittedPosition(offset=offset)}
     found = decide_replay_step(PLAN, moved, lower_bounds, workers, NOW, None, NOW)
     assert (found.step, found.reason) == (ReplayStep.FAIL, Reason.POSITION_LOST)
     assert found.for_good
@@ -132,7 +138,10 @@ def test_progress_counts_offsets_in_the_range_and_records_that_were_written() ->
     assert (first.offsets_done, first.percent, first.records, first.bytes) == (500, 50, 450, 4500)
     assert (first.records_per_second, first.seconds_left) == (0, None)
     assert first.positions == [350, 250]
-    later = {FIRST: CommittedPosition(450, Counts(300, 3000)), SECOND: CommittedPosition(250, Counts(250, 2500))}
+    later = {
+        FIRST: CommittedPosition(offset=450, counts=Counts(records=300, bytes=3000)),
+        SECOND: CommittedPosition(offset=250, counts=Counts(records=250, bytes=2500)),
+    }
     second, _ = measure_progress(PLAN, later, sample, NOW + timedelta(seconds=4))
     assert (second.records_per_second, second.seconds_left) == (25, 16)
     done, _ = measure_progress(PLAN, ALL, ProgressSample(NOW, 0, 0), NOW + timedelta(seconds=1))
@@ -140,7 +149,10 @@ def test_progress_counts_offsets_in_the_range_and_records_that_were_written() ->
 
 
 def test_it_is_not_said_to_be_whole_before_it_is() -> None:
-    almost = {FIRST: CommittedPosition(599, Counts(1, 1)), SECOND: CommittedPosition(500, Counts(1, 1))}
+    almost = {
+        FIRST: CommittedPosition(offset=599, counts=Counts(records=1, bytes=1)),
+        SECOND: CommittedPosition(offset=500, counts=Counts(records=1, bytes=1)),
+    }
     assert measure_progress(PLAN, almost, None, NOW)[0].percent == 99
 
 
@@ -165,7 +177,10 @@ def test_the_termination_message_is_that_of_the_last_pod_that_said_something() -
 def test_records_that_rules_left_out_are_counted() -> None:
     found, _ = measure_progress(
         PLAN,
-        {FIRST: CommittedPosition(350, Counts(200, 2000, 7)), SECOND: CommittedPosition(250, Counts(250, 2500, 5))},
+        {
+            FIRST: CommittedPosition(offset=350, counts=Counts(records=200, bytes=2000, filtered=7)),
+            SECOND: CommittedPosition(offset=250, counts=Counts(records=250, bytes=2500, filtered=5)),
+        },
         None,
         NOW,
     )

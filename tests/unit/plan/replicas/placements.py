@@ -18,7 +18,7 @@ def partitions(*replicas: tuple[int, ...], topic: str = "orders") -> list[Placed
 def brokers(staying: int, *away: int, racks: str = "", **more: object) -> PlacementBrokers:
     """So many brokers from 0 on; ``racks`` has a letter for each, those that go included."""
     ids = frozenset(range(staying))
-    return PlacementBrokers(ids, ids - set(away), dict(enumerate(racks)), **more)  # type: ignore[arg-type]
+    return PlacementBrokers(staying=ids, serving=ids - set(away), racks=dict(enumerate(racks)), **more)  # type: ignore[arg-type]
 
 
 def after(found: Sequence[PlacedPartition], moves: ReplicaMoves) -> dict[TopicPartition, tuple[int, ...]]:

@@ -53,14 +53,16 @@ def seen(
     parts: dict[str, list[PartitionDescription]] = {}
     for name, replicas in sorted(placed.items()):
         leader = next((one for one in replicas if one not in gone), None)
-        parts.setdefault(name.topic, []).append(PartitionDescription(name.partition, leader, 0, replicas, replicas))
+        parts.setdefault(name.topic, []).append(
+            PartitionDescription(id=name.partition, leader=leader, leader_epoch=0, replicas=replicas, isr=replicas)
+        )
     ids = frozenset(range(staying))
     return ObservedReplicas(
         topics=[TopicDescription(topic, "id", tuple(found)) for topic, found in parts.items()],
         moving={},
         lists={},
         rates={},
-        brokers=PlacementBrokers(ids, ids - gone, gone=gone, disks=known),
+        brokers=PlacementBrokers(staying=ids, serving=ids - gone, gone=gone, disks=known),
         leaving={one: f"demo-b-{one}" for one in range(staying, brokers)},
     )
 
@@ -92,8 +94,13 @@ def test_a_scale_down_is_not_refused_because_a_broker_is_being_restarted() -> No
     placed, sizes = four_brokers(60)
     known = measure_disks([one for one in folders(placed, sizes, 4) if one.broker != 2], {}, 85)
     now = seen(placed, known, 3, 4)
-    away = PlacementBrokers(now.brokers.staying, frozenset({0, 1}), disks=known)
-    assert plan_reassignment(ObservedReplicas(now.topics, {}, {}, {}, away, now.leaving), RATE).problem is None
+    away = PlacementBrokers(staying=now.brokers.staying, serving=frozenset({0, 1}), disks=known)
+    assert (
+        plan_reassignment(
+            ObservedReplicas(topics=now.topics, moving={}, lists={}, rates={}, brokers=away, leaving=now.leaving), RATE
+        ).problem
+        is None
+    )
 
 
 def test_a_broker_that_is_gone_is_replaced_only_as_far_as_the_others_have_room() -> None:
@@ -123,7 +130,9 @@ def test_moves_stop_when_others_have_filled_the_disk_meanwhile() -> None:
     for other, cancelled in ((550, []), (650, [TopicPartition("orders", 2)]), (890, sorted(placed))):
         known = measure_disks(folders(placed, sizes, 3, {2: other * GIB}), moving, 85)
         now = seen(placed, known, 3, 3, frozenset({1}))
-        step = plan_reassignment(ObservedReplicas(now.topics, moving, lists, {}, now.brokers), RATE)
+        step = plan_reassignment(
+            ObservedReplicas(topics=now.topics, moving=moving, lists=lists, rates={}, brokers=now.brokers), RATE
+        )
         assert step.cancel == cancelled
         assert not step.begin
 
@@ -132,8 +141,13 @@ def test_a_broker_that_does_not_say_how_much_room_it_has_gets_nothing() -> None:
     placed, sizes = four_brokers(10)
     known = measure_disks(folders(placed, sizes, 4), {}, 85)
     now = seen(placed, known, 3, 4)
-    silent = PlacementBrokers(now.brokers.staying, frozenset({0, 1}), disks=known)
-    step = plan_reassignment(ObservedReplicas(now.topics, {}, {}, {}, silent, now.leaving, silent=[2]), RATE)
+    silent = PlacementBrokers(staying=now.brokers.staying, serving=frozenset({0, 1}), disks=known)
+    step = plan_reassignment(
+        ObservedReplicas(
+            topics=now.topics, moving={}, lists={}, rates={}, brokers=silent, leaving=now.leaving, silent=[2]
+        ),
+        RATE,
+    )
     assert not any(2 in set(replicas) - set(placed[name]) for name, replicas in step.begin.items())
     assert any("until it can read their free disk space" in why and why.endswith(" 2") for why in step.waits)
 
@@ -147,7 +161,7 @@ def test_replicas_are_shared_out_by_bytes_and_not_by_number() -> None:
     ids = frozenset(range(4))
     moves = plan_moves(
         [PlacedPartition(name, replicas) for name, replicas in placed.items()],
-        PlacementBrokers(ids, ids, new=ids, disks=known),
+        PlacementBrokers(staying=ids, serving=ids, new=ids, disks=known),
         100,
     )
     after = Counter[int]()
@@ -202,7 +216,7 @@ def test_no_plan_brings_a_disk_above_the_limit(
     for _ in range(3):
         known = measure_disks(folders(now, sizes, count, other), {}, limit)
         ids = frozenset(range(staying))
-        who = PlacementBrokers(ids, ids - gone, gone=gone & ids, new=new, disks=known)
+        who = PlacementBrokers(staying=ids, serving=ids - gone, gone=gone & ids, new=new, disks=known)
         moves = plan_moves([PlacedPartition(name, replicas) for name, replicas in now.items()], who, 20)
         for broker in range(count):
             added = sum(
@@ -222,9 +236,9 @@ def test_a_pool_is_replaced_if_its_partitions_fit_together_or_one_by_one(gib: in
 def test_only_brokers_that_lack_room_are_reported_when_a_partition_waits_for_several_brokers():
     name = TopicPartition("orders", 0)
     racks = {0: "a", 1: "b", 2: "b", 3: "a"}
-    disks = DiskSizes({2: 500, 3: 40}, {2: 1000, 3: 1000}, {name: 100})
+    disks = DiskSizes(left={2: 500, 3: 40}, capacity={2: 1000, 3: 1000}, sizes={name: 100})
     new_pool = frozenset({2, 3})
-    brokers = PlacementBrokers(new_pool, new_pool, racks, disks=disks)
+    brokers = PlacementBrokers(staying=new_pool, serving=new_pool, racks=racks, disks=disks)
     moves = plan_moves([PlacedPartition(name, (0, 1))], brokers, 1)
     assert moves.cramped == [name]
     assert moves.short == {3: 60}

@@ -34,7 +34,9 @@ def read(value: str, *before: NodeStatus) -> DrainRequests:
 
 
 def refuse(requested: set[int], *placements: tuple[int, ...], racks: Mapping[int, str] = ZONES) -> dict[int, str]:
-    partitions = tuple(PartitionDescription(n, on[0], 1, on, on) for n, on in enumerate(placements))
+    partitions = tuple(
+        PartitionDescription(id=n, leader=on[0], leader_epoch=1, replicas=on, isr=on) for n, on in enumerate(placements)
+    )
     replicas = find_drained_replicas([TopicDescription("orders", "id", partitions)], {}, frozenset(requested))
     refusals = find_refused_drains(requested, replicas, BROKERS, racks)
     return {broker: refusal.message for broker, refusal in refusals.items()}

@@ -12,7 +12,7 @@ from sluice.plan.replicas.leadership import assess_leadership, spread_leaders
 def topic(*partitions: tuple[int | None, tuple[int, ...], tuple[int, ...]]) -> TopicDescription:
     """Leader, replicas and in-sync replicas of each partition."""
     described = tuple(
-        PartitionDescription(number, leader, 1, replicas, isr)
+        PartitionDescription(id=number, leader=leader, leader_epoch=1, replicas=replicas, isr=isr)
         for number, (leader, replicas, isr) in enumerate(partitions)
     )
     return TopicDescription("orders", "id", described)

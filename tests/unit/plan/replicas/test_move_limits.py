@@ -74,7 +74,10 @@ def test_a_leader_begins_only_as_many_moves_as_its_followers_leave_room_for():
 def test_traffic_counts_on_the_broker_that_leads_while_the_preferred_leaders_are_lost():
     before = {name: (20 + name.partition, 0, 1) for name in NAMES}
     wanted = {name: (10 + name.partition, 0, 1) for name in NAMES}
-    partitions = tuple(PartitionDescription(name.partition, 0, 1, before[name], (0, 1)) for name in NAMES)
+    partitions = tuple(
+        PartitionDescription(id=name.partition, leader=0, leader_epoch=1, replicas=before[name], isr=(0, 1))
+        for name in NAMES
+    )
     topics = {"busy": TopicDescription("busy", "id", partitions)}
     throttle = MoveThrottle(RATE, dict.fromkeys(NAMES, 0.12 * RATE), topics)
     assert list(limit_moves(wanted, before, {}, DiskSizes(), throttle)) == NAMES[:2]

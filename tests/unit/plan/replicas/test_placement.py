@@ -13,7 +13,7 @@ from sluice.plan.replicas.replication_factor import place_replicas
 
 
 def partition(number: int, *replicas: int) -> PartitionDescription:
-    return PartitionDescription(number, replicas[0], 0, replicas, replicas)
+    return PartitionDescription(id=number, leader=replicas[0], leader_epoch=0, replicas=replicas, isr=replicas)
 
 
 def brokers(*racks: str | None) -> list[Broker]:

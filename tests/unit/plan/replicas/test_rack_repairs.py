@@ -56,7 +56,12 @@ def test_a_rebalance_waits_for_a_rack_that_is_down_unless_it_is_gone():
 
 def test_a_rebalance_waits_for_room_in_the_missing_rack():
     found = partitions((0, 1, 2))
-    disks = DiskSizes({0: 500, 1: 500, 2: 500, 3: 50}, dict.fromkeys(range(4), 1000), {found[0].name: 100}, 85)
+    disks = DiskSizes(
+        left={0: 500, 1: 500, 2: 500, 3: 50},
+        capacity=dict.fromkeys(range(4), 1000),
+        sizes={found[0].name: 100},
+        percent=85,
+    )
     moves = plan_moves(found, rebalancing(4, racks="aabc", disks=disks), MANY)
     assert (moves.begin, moves.cramped, moves.filled) == ({}, [found[0].name], frozenset())
     assert moves.short.keys() == {3}
@@ -101,7 +106,12 @@ def test_a_new_broker_beside_others_of_its_rack_gets_only_its_share():
 
 def test_the_first_broker_of_a_rack_is_filled_though_its_disk_has_no_room_for_all_that_lack_the_rack():
     found = partitions((0, 1, 2))
-    disks = DiskSizes({0: 500, 1: 500, 2: 500, 3: 50}, dict.fromkeys(range(4), 1000), {found[0].name: 100}, 85)
+    disks = DiskSizes(
+        left={0: 500, 1: 500, 2: 500, 3: 50},
+        capacity=dict.fromkeys(range(4), 1000),
+        sizes={found[0].name: 100},
+        percent=85,
+    )
     moves = plan_moves(found, brokers(4, racks="aabc", disks=disks, new=frozenset({3})), MANY)
     assert (moves.begin, moves.cramped, moves.filled) == ({}, [], {3})
 

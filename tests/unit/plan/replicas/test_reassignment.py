@@ -41,7 +41,9 @@ class Played:
         for name, replicas in sorted(self.placed.items()):
             shown = self.moving[name].replicas if name in self.moving else replicas
             isr = tuple(replica for replica in replicas if replica not in self.away)
-            part = PartitionDescription(name.partition, isr[0] if isr else None, 0, shown, isr)
+            part = PartitionDescription(
+                id=name.partition, leader=isr[0] if isr else None, leader_epoch=0, replicas=shown, isr=isr
+            )
             numbers.setdefault(name.topic, []).append(part)
         staying = frozenset(self.staying)
         known = {one for replicas in self.placed.values() for one in replicas}

@@ -21,10 +21,17 @@ def test_a_preview_has_each_brokers_load_before_and_after(by_traffic: bool) -> N
     cluster = LoadedCluster(2, capacity={0: 100 * GI, 1: 100 * GI}).add("orders", [(0,)] * 4, 10 * GI, 5 * MI)
     preview = cluster.preview(by_traffic=by_traffic)
     assert preview.before == {
-        0: BrokerLoad(40 * GI, 4, 4, 20 * MI, 20 * MI, 40 * GI, 100 * GI),
-        1: BrokerLoad(0, 0, 0, 0, 0, 0, 100 * GI),
+        0: BrokerLoad(
+            stored=40 * GI, replicas=4, leaders=4, written=20 * MI, led=20 * MI, disk_used=40 * GI, disk_size=100 * GI
+        ),
+        1: BrokerLoad(stored=0, replicas=0, leaders=0, written=0, led=0, disk_used=0, disk_size=100 * GI),
     }
-    assert preview.after == dict.fromkeys((0, 1), BrokerLoad(20 * GI, 2, 2, 10 * MI, 10 * MI, 20 * GI, 100 * GI))
+    assert preview.after == dict.fromkeys(
+        (0, 1),
+        BrokerLoad(
+            stored=20 * GI, replicas=2, leaders=2, written=10 * MI, led=10 * MI, disk_used=20 * GI, disk_size=100 * GI
+        ),
+    )
     assert (list(preview.moves.values()), preview.reorders) == ([(1,), (1,)], {})
     assert (preview.copied_bytes, preview.limits) == (20 * GI, [])
     assert preview.seconds == 20 * GI / (50 * MI - 2 * 5 * MI)

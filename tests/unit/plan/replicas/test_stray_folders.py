@@ -25,11 +25,20 @@ from sluice.plan.replicas.stray_folders import (
 SUFFIX = f"-0.{'a' * 32}-stray"
 LAST = StrayBatch(last_offset=9, size_bytes=100, header=bytes(range(61)))
 EVIDENCE = StrayEvidence(LAST, topic_deleted=False)
-FOLDER = StrayFolder(f"orders{SUFFIX}", "orders", 0, "id", 2**30, EVIDENCE)
+FOLDER = StrayFolder(
+    name=f"orders{SUFFIX}", topic="orders", partition=0, topic_id="id", size_bytes=2**30, evidence=EVIDENCE
+)
 OF_DELETED_TOPIC = replace(FOLDER, evidence=StrayEvidence(LAST, topic_deleted=True))
 LONG = "x" * 249
-SHORTENED = StrayFolder(LONG[: 255 - len(SUFFIX)] + SUFFIX, LONG[: 255 - len(SUFFIX)], 0, "id", 1, EVIDENCE)
-WHOLE = PartitionDescription(0, 1, 0, (1, 2, 3), (3, 2, 1))
+SHORTENED = StrayFolder(
+    name=LONG[: 255 - len(SUFFIX)] + SUFFIX,
+    topic=LONG[: 255 - len(SUFFIX)],
+    partition=0,
+    topic_id="id",
+    size_bytes=1,
+    evidence=EVIDENCE,
+)
+WHOLE = PartitionDescription(id=0, leader=1, leader_epoch=0, replicas=(1, 2, 3), isr=(3, 2, 1))
 NO_HOLD = HeldNames()
 
 

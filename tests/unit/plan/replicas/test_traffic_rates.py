@@ -55,7 +55,9 @@ class Sampled:
         self.now += timedelta(seconds=seconds)
         described: dict[str, list[PartitionDescription]] = {}
         for name, log in sorted(self.logs.items()):
-            partition = PartitionDescription(name.partition, log.leader, 1, tuple(log.sizes), log.isr)
+            partition = PartitionDescription(
+                id=name.partition, leader=log.leader, leader_epoch=1, replicas=tuple(log.sizes), isr=log.isr
+            )
             described.setdefault(name.topic, []).append(partition)
         topics = [TopicDescription(name, self.ids.get(name, name), tuple(own)) for name, own in described.items()]
         answering = {name: log for name, log in self.logs.items() if name != without}

@@ -23,13 +23,36 @@ TIERED = {"remote.storage.enable": "true"}
 
 
 def make_topic(name, *sizes, config=None, **fields):
-    ranges = [0] * len(sizes), [100] * len(sizes)
+    starts, ends = [0] * len(sizes), [100] * len(sizes)
     in_bytes = [size * GI for size in sizes]
-    return RestoredTopic(name, name, 3, config or {}, *ranges, sizes=in_bytes, archived_bytes=sum(in_bytes), **fields)
+    return RestoredTopic(
+        name=name,
+        source_id=name,
+        replicas=3,
+        config=config or {},
+        starts=starts,
+        ends=ends,
+        sizes=in_bytes,
+        archived_bytes=sum(in_bytes),
+        **fields,
+    )
 
 
 def make_plan(*topics, **fields):
-    return RestorePlan("archive", "kafka", 1, 1, 0, 1, topics, {}, [], 0, [], **fields)
+    return RestorePlan(
+        archive_id="archive",
+        kafka_id="kafka",
+        commit=1,
+        newest_commit=1,
+        point_ms=0,
+        parallelism=1,
+        topics=topics,
+        groups={},
+        acls=[],
+        missing=0,
+        warnings=[],
+        **fields,
+    )
 
 
 def list_disks(*free):
@@ -57,7 +80,10 @@ def judge(plan, *free, replicas=3):
     ],
 )
 def test_a_size_is_an_estimate_unless_the_archive_or_the_lost_kafka_has_told_it(in_kafka, is_exact, kind, expected):
-    topic, archived = TopicAtPoint("id", "t", 1, {}, [0], [9], in_kafka), {0: ArchivedBytes(600, is_exact)}
+    topic, archived = (
+        TopicAtPoint(topic_id="id", name="t", replicas=1, config={}, starts=[0], ends=[9], sizes=in_kafka),
+        {0: ArchivedBytes(600, is_exact)},
+    )
     assert (
         expect_sizes(topic, archived, {}, is_compacted=kind == "compacted", had_less_on_disk=kind == "tiered")
         == expected
@@ -148,8 +174,8 @@ def test_speed_and_time_left_are_those_of_the_last_minute_and_go_by_bytes_rather
     def report(seconds, offset):
         nonlocal samples
         positions = {
-            TopicPartition("large", 0): CommittedPosition(offset, Counts(bytes=offset * GI)),
-            TopicPartition("tiny", 0): CommittedPosition(100),
+            TopicPartition("large", 0): CommittedPosition(offset=offset, counts=Counts(bytes=offset * GI)),
+            TopicPartition("tiny", 0): CommittedPosition(offset=100),
         }
         samples = add_sample(samples, plan, positions, start + timedelta(seconds=seconds))
         return report_progress(started, plan, positions, samples, "")

@@ -72,6 +72,18 @@ def test_a_status_without_a_kafka_id_opens_no_restore_so_that_none_is_abandoned_
 
 @pytest.mark.parametrize(("offsets", "state"), [([9, 3], "copying"), ([9, 4], "copied"), ([9], "lost")])
 def test_the_positions_of_partitions_with_records_decide_how_far_the_copy_is(offsets, state):
-    plan = RestorePlan("a", "k", 1, 1, 0, 1, [RestoredTopic("t", "id", 1, {}, [5, 0, 7], [9, 4, 7])], {}, [], 0, [])
-    positions = {TopicPartition("t", number): CommittedPosition(offset) for number, offset in enumerate(offsets)}
+    plan = RestorePlan(
+        archive_id="a",
+        kafka_id="k",
+        commit=1,
+        newest_commit=1,
+        point_ms=0,
+        parallelism=1,
+        topics=[RestoredTopic(name="t", source_id="id", replicas=1, config={}, starts=[5, 0, 7], ends=[9, 4, 7])],
+        groups={},
+        acls=[],
+        missing=0,
+        warnings=[],
+    )
+    positions = {TopicPartition("t", number): CommittedPosition(offset=offset) for number, offset in enumerate(offsets)}
     assert find_state_of_copy(plan, positions) == state

@@ -30,11 +30,21 @@ def make_plan(start, end, origins=("orders",)):
 def make_redrive(start, end, origins=("orders",), skipped=0):
     counts = Counts(records=1, unroutable=skipped)
     plan = make_plan(start, end, origins)
-    return EarlierReplay(f"shop/{start}/v1/0", plan, "", {("", 0): end}, ended=True, counts=counts, from_waiting=True)
+    return EarlierReplay(
+        key=f"shop/{start}/v1/0", plan=plan, at="", copied={("", 0): end}, ended=True, counts=counts, from_waiting=True
+    )
 
 
 def make_entry(state=LedgerState.COMPLETED, **fields):
-    return LedgerEntry("shop/job/v1/0", state, "uid", make_plan(10, 20), 0, "2026-01-01T00:00:00Z", **fields)
+    return LedgerEntry(
+        key="shop/job/v1/0",
+        state=state,
+        uid="uid",
+        plan=make_plan(10, 20),
+        max_batch_bytes=0,
+        at="2026-01-01T00:00:00Z",
+        **fields,
+    )
 
 
 def test_one_group_is_enough_for_redrives_that_have_skipped_nothing():

@@ -176,7 +176,9 @@ def test_a_schema_without_the_new_fields_only_gets_warnings(new, old, warning):
     ],
 )
 def test_only_direct_imports_become_references(format_, definition, direct):
-    assert list_direct_imports(SchemaText(format_, definition, ((direct, MONEY), ("other", MONEY)))) == [direct]
+    assert list_direct_imports(
+        SchemaText(format=format_, definition=definition, imports=((direct, MONEY), ("other", MONEY)))
+    ) == [direct]
 
 
 def make_proto(fields="", values="", package="shop"):
@@ -286,9 +288,11 @@ def test_a_large_file_of_validation_rules_is_needed_only_once():
 
 def test_a_topics_message_is_found_in_a_descriptor_and_in_an_earlier_package():
     text = 'syntax = "proto3"; package shop.v1; /* message Refund */ message Item {} message Order {}'
-    files = FileDescriptorSet.FromString(b64decode(compile_schema(SchemaText("Protobuf", text)).descriptors))
+    files = FileDescriptorSet.FromString(
+        b64decode(compile_schema(SchemaText(format="Protobuf", definition=text)).descriptors)
+    )
     for definition in (text, b64encode(files.file[0].SerializeToString()).decode()):
-        version = SchemaVersion(SchemaText("Protobuf", definition))
+        version = SchemaVersion(SchemaText(format="Protobuf", definition=definition))
         specs = (make_spec(text, format="Protobuf", message=f"shop.{n}") for n in ("v1.Order", "v2.Order", "v1.Refund"))
         assert [apply_options(version, spec).text.message for spec in specs] == ["shop.v1.Order"] * 2 + [None]
 

@@ -49,7 +49,7 @@ def cluster(tenants: dict[str, list[str]] = TENANTS, name: str = "demo") -> Clus
 
 
 def refusal(new: Body, old: Body | None = None) -> str:
-    return "; ".join(list_refusals(new, old, ClusterView(cluster())))
+    return "; ".join(list_refusals(new, old, ClusterView(cluster=cluster())))
 
 
 def user(namespace: str, resource: str, name: str | None, **more: Any) -> Body:
@@ -136,14 +136,14 @@ def test_a_tenant_may_use_no_other_name_in_any_place(name: str) -> None:
 
 def test_a_namespace_that_is_no_tenant_may_use_what_is_no_tenants() -> None:
     for own, other in zip(using("nobodys"), using("invoices.x"), strict=True):
-        view = ClusterView(cluster({"billing": TENANTS["billing"]}))
+        view = ClusterView(cluster=cluster({"billing": TENANTS["billing"]}))
         assert list_refusals(own, None, view) == []
         assert "tenant billing" in list_refusals(other, None, view)[0]
 
 
 def test_the_clusters_own_namespace_and_clusters_without_tenants_have_no_limits() -> None:
     assert refusal(user("kafka", "Topic", "*")) == ""
-    assert list_refusals(user("shop", "Topic", "*"), None, ClusterView(cluster({}))) == []
+    assert list_refusals(user("shop", "Topic", "*"), None, ClusterView(cluster=cluster({}))) == []
 
 
 @pytest.mark.parametrize("namespace", ["shop", "other"])
@@ -175,7 +175,7 @@ def test_idempotent_producers_need_no_exception() -> None:
 
 
 def test_each_name_of_a_replay_is_checked_in_its_own_cluster() -> None:
-    view = ClusterView(cluster(), target=cluster({"shop": ["copy."]}, "far"))
+    view = ClusterView(cluster=cluster(), target=cluster({"shop": ["copy."]}, "far"))
     far = {"name": "far", "namespace": "kafka"}
     assert list_refusals(copy(target={"clusterRef": far, "topic": "copy.a"}), None, view) == []
     [said] = list_refusals(copy(target={"clusterRef": far, "topic": "shop.a"}), None, view)
@@ -276,7 +276,7 @@ def test_a_principal_with_credentials_from_elsewhere_is_for_the_owner_and_for_te
     assert "can't verify that it belongs" in refusal(body("User", "other", "admin", authentication="External"))
     for namespace in ("shop", "kafka"):
         assert not list_refusals(
-            body("User", namespace, authentication="External"), None, ClusterView(cluster(TENANTS))
+            body("User", namespace, authentication="External"), None, ClusterView(cluster=cluster(TENANTS))
         )
 
 

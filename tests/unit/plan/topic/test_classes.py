@@ -119,11 +119,13 @@ def test_a_maximum_retention_that_brokers_can_not_hold_comes_with_one_that_they_
     ],
 )
 def test_a_topic_that_contradicts_its_class_gets_a_sentence(wrong: dict[str, Any], sentence: str) -> None:
-    [told] = list_refusals(wrong, None, ClusterView(cluster(*CLASSES)))
+    [told] = list_refusals(wrong, None, ClusterView(cluster=cluster(*CLASSES)))
     assert sentence in told
     # What was there before isn't refused for a change of something else.
     assert (
-        list_refusals({**wrong, "spec": {**wrong["spec"], "partitions": 3}}, wrong, ClusterView(cluster(*CLASSES)))
+        list_refusals(
+            {**wrong, "spec": {**wrong["spec"], "partitions": 3}}, wrong, ClusterView(cluster=cluster(*CLASSES))
+        )
         == []
     )
 
@@ -146,14 +148,14 @@ def consumed(of: str, cap: str, **spec: Any) -> dict[str, Any]:
     ],
 )
 def test_a_cap_that_contradicts_the_class_gets_a_sentence(wrong: dict[str, Any], sentence: str) -> None:
-    [told] = list_refusals(wrong, None, ClusterView(cluster(*CLASSES)))
+    [told] = list_refusals(wrong, None, ClusterView(cluster=cluster(*CLASSES)))
     assert sentence in told
 
 
 @given(st.integers(1, 11 * DAY))
 def test_every_cap_that_is_let_in_holds_the_maximum_retention_and_the_minimum_retention(cap: int) -> None:
     of = {"name": "both", "keep": "20d", "atLeast": "15d", "atMost": "30d"}
-    assume(not list_refusals(consumed("both", in_short(cap)), None, ClusterView(cluster(of))))
+    assume(not list_refusals(consumed("both", in_short(cap)), None, ClusterView(cluster=cluster(of))))
     config = {key: one.value for key, one in class_settings(made(**of), BROKERS, in_short(cap)).items()}
     assert record_lifetime({**DEFAULTS, **config}, BROKERS).longest <= 30 * DAY
     # Sluice deletes from keep on, so the limit for late records counts from there.
@@ -179,7 +181,7 @@ def test_a_class_gets_no_promise_that_one_of_its_topics_would_break(
 
 
 def test_a_limit_by_size_is_fine_in_a_class_without_minimum_retention() -> None:
-    assert list_refusals(topic(config={"retention.bytes": "1"}), None, ClusterView(cluster(*CLASSES))) == []
+    assert list_refusals(topic(config={"retention.bytes": "1"}), None, ClusterView(cluster=cluster(*CLASSES))) == []
 
 
 def test_a_class_that_a_topic_has_can_not_be_removed() -> None:

@@ -15,7 +15,12 @@ from sluice.plan.topic.config_changes import config_keys, is_same_value, managed
 
 WEEK, DAY, FOREVER = "604800000", "86400000", "-1"
 DEFAULTS = {"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": WEEK}
-WRITTEN = ObservedTopic(TopicDescription("orders", "id", (PartitionDescription(0, 0, 0, (0,), (0,)),)), written=True)
+WRITTEN = ObservedTopic(
+    topic=TopicDescription(
+        "orders", "id", (PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)),)
+    ),
+    written=True,
+)
 
 
 def has(seen: ObservedTopic = WRITTEN, **config: str) -> ObservedTopic:
@@ -99,7 +104,7 @@ def test_a_key_that_leaves_the_spec_is_not_reset_to_a_shorter_default() -> None:
     assert plan(has(retention_ms=FOREVER), ours).refused == {"retention.ms"}
     assert plan(has(retention_ms=FOREVER), ours, allow={"retention.ms": WEEK}).config == {"retention.ms": None}
     assert plan(has(retention_ms=DAY), ours).config == {"retention.ms": None}
-    untold = ObservedTopic(WRITTEN.topic, {"retention.ms": ConfigValue(DAY, True)}, written=True)
+    untold = ObservedTopic(topic=WRITTEN.topic, config={"retention.ms": ConfigValue(DAY, True)}, written=True)
     refused = plan(untold, ours)
     assert refused.refused == {"retention.ms"}
     assert refused.problem is not None

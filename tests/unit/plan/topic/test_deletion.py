@@ -22,7 +22,10 @@ def topic(policy: str = "Delete", origin: str = "Created") -> Topic:
 
 
 def in_kafka(name: str = "orders", other: Key | None = None) -> TopicInKafka:
-    return TopicInKafka(TopicDescription(name, "id", (PartitionDescription(0, 0, 0, (0,), (0,)),)), other)
+    return TopicInKafka(
+        TopicDescription(name, "id", (PartitionDescription(id=0, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)),)),
+        other,
+    )
 
 
 def test_one_that_was_created_for_its_object_is_deleted() -> None:

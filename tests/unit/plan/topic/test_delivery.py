@@ -11,7 +11,9 @@ METADATA = {"namespace": "ns", "name": "a", "uid": "1", "creationTimestamp": "20
 def make_view(brokers, **spec):
     pool = {"name": "kafka", "roles": ["broker"], "replicas": brokers, "storage": {"size": "1Gi"}}
     pools = [pool, {**pool, "name": "quorum", "roles": ["controller"], "replicas": 1}]
-    return ClusterView(parse({"kind": "MessagingCluster", "metadata": METADATA, "spec": {"nodePools": pools, **spec}}))
+    return ClusterView(
+        cluster=parse({"kind": "MessagingCluster", "metadata": METADATA, "spec": {"nodePools": pools, **spec}})
+    )
 
 
 def make_topic(**spec):

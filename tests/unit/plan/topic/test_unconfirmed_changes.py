@@ -27,7 +27,7 @@ EXTERNAL = parse(make_body("MessagingCluster", external={"bootstrapServers": ["a
 
 def warn(before, after, cluster=OWN, status=None):
     old = None if before is None else make_body("Topic", replicas=1, **before) | {"status": status}
-    return find_warnings(make_body("Topic", replicas=1, **after), old, ClusterView(cluster))
+    return find_warnings(make_body("Topic", replicas=1, **after), old, ClusterView(cluster=cluster))
 
 
 @pytest.mark.parametrize(

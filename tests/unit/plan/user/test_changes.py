@@ -49,6 +49,8 @@ def test_only_scram_users_have_a_password() -> None:
 
 
 def test_traces_of_a_principal_are_named() -> None:
-    assert ObservedUser(None, frozenset(), {}).traces == []
-    found = ObservedUser(frozenset({acl("Read")}), frozenset({"SCRAM-SHA-256"}), {"producer_byte_rate": 1.0})
+    assert ObservedUser(acls=None, scram=frozenset(), quotas={}).traces == []
+    found = ObservedUser(
+        acls=frozenset({acl("Read")}), scram=frozenset({"SCRAM-SHA-256"}), quotas={"producer_byte_rate": 1.0}
+    )
     assert found.traces == ["passwords (SCRAM)", "ACLs", "quotas"]

@@ -23,7 +23,15 @@ def test_a_login_fits_a_certificate_and_is_no_other_users(user: str) -> None:
 
 
 def test_the_first_release_stops_at_an_identity_with_logins_and_says_why() -> None:
-    before = identity.ClusterIdentity("id", {"nodes": 0}, {0: "disk"}, "", "4.4.0", "4.4.0", bootstrapped=True)
+    before = identity.ClusterIdentity(
+        cluster_id="id",
+        pools={"nodes": 0},
+        directories={0: "disk"},
+        initial_controllers="",
+        format_version="4.4.0",
+        version="4.4.0",
+        bootstrapped=True,
+    )
     after = replace(before, logins=True)
     assert (identity.parse_identity(before.data()), identity.parse_identity(after.data())) == (before, after)
     with pytest.raises(ValueError, match="Keep this Secret, and upgrade Sluice again"):

@@ -54,7 +54,7 @@ def test_a_window_that_is_not_lengthened_gets_no_warning(window: str) -> None:
 @pytest.mark.parametrize(("window", "warnings"), [("47h", 0), ("49h", 1), ("9999999d", 1)])
 def test_a_topic_with_a_window_that_ends_after_a_disk_is_full_gets_a_warning(window: str, warnings: int) -> None:
     topic = body("Topic", {"clusterRef": REF, "deletionPolicy": "Delete", "deletionWindow": window}, "shop")
-    assert list_refusals(topic, None, ClusterView(parse(cluster("1d")))) == []
+    assert list_refusals(topic, None, ClusterView(cluster=parse(cluster("1d")))) == []
     assert len(list(warn_of_long_windows(topic, None, parse(cluster("1d")), NOW))) == warnings
 
 
@@ -74,7 +74,7 @@ def test_a_name_in_its_window_is_for_the_restore_alone(namespace: str, restore: 
     annotations = {RESTORE_ANNOTATION: restore} if restore else {}
     topic = body("Topic", {"clusterRef": REF, "deletionPolicy": "Delete", "deletionWindow": "30d"}, namespace)
     topic["metadata"] |= {"name": "orders", "annotations": annotations}
-    found = list_refusals(topic, None, ClusterView(parse(cluster("1d")), windows=[window]))
+    found = list_refusals(topic, None, ClusterView(cluster=parse(cluster("1d")), windows=[window]))
     assert [said in one for one in found if said] == ([True] if said else found)
 
 

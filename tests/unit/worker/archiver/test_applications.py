@@ -207,9 +207,9 @@ async def test_no_point_lacks_a_partition_that_was_added_before_its_groups_were_
 
 
 def test_a_file_of_topics_from_an_earlier_release_lists_no_connect_offsets():
-    document = json.loads(zlib.decompress(WriterTopics({"id": "orders"}).to_bytes()))
+    document = json.loads(zlib.decompress(WriterTopics(names={"id": "orders"}).to_bytes()))
     del document["connect_offsets"]
-    assert WriterTopics.from_bytes(zlib.compress(json.dumps(document).encode())) == WriterTopics({"id": "orders"})
+    assert WriterTopics.from_bytes(zlib.compress(json.dumps(document).encode())) == WriterTopics(names={"id": "orders"})
 
 
 def test_only_readers_of_a_repartition_topic_are_warned_of_purged_records():

@@ -27,7 +27,16 @@ def test_a_thousand_topics_with_the_longest_names_and_eight_days_of_keys_fit_a_s
 
 
 def test_an_assignment_that_was_changed_or_is_malformed_is_refused(tmp_path):
-    assignment = WriterAssignment("main", KafkaAccess(("a:1",)), "kafka", "group", "archive", 1, "s3://b", 60)
+    assignment = WriterAssignment(
+        name="main",
+        kafka=KafkaAccess(("a:1",)),
+        kafka_id="kafka",
+        group="group",
+        archive_id="archive",
+        timeline=1,
+        url="s3://b",
+        keep_seconds=60,
+    )
     (file := tmp_path / "plan").write_text(assignment.to_json())
     assert WriterAssignment.read(file) == assignment
     with pytest.raises(AlteredPlanError):

@@ -109,7 +109,12 @@ def test_a_topic_that_kafka_doesnt_shrink_is_copied_only_in_rounds(partition):
 
 
 def make_schedule(history):
-    return FullCopySchedule(ArchiveCommit(1, "", "", 0, 1, "", histories={PLACE.topic_id: history}), KEEP_SECONDS)
+    return FullCopySchedule(
+        ArchiveCommit(
+            number=1, previous="", writer="", time_ms=0, timeline=1, kafka_id="", histories={PLACE.topic_id: history}
+        ),
+        KEEP_SECONDS,
+    )
 
 
 @pytest.mark.parametrize(
@@ -127,18 +132,38 @@ def make_schedule(history):
     ],
 )
 def test_an_early_copy_needs_a_known_size_and_a_history_that_no_retention_limits(config, sizes, is_copied):
-    topic = TopicAtPoint(PLACE.topic_id, "table", 1, config, [0], [50], sizes)
-    point = RestorePoint(0, [topic], {}, defaults={"cleanup.policy": "compact", "retention.ms": f"{7 * DAY_MS}"})
+    topic = TopicAtPoint(
+        topic_id=PLACE.topic_id, name="table", replicas=1, config=config, starts=[0], ends=[50], sizes=sizes
+    )
+    point = RestorePoint(
+        time_ms=0, topics=[topic], groups={}, defaults={"cleanup.policy": "compact", "retention.ms": f"{7 * DAY_MS}"}
+    )
     begun = make_schedule(TopicHistory(0, 1000, 10)).begin_bases({PLACE: ArchivePosition(50, 0)}, 5 * DAY_MS, point)
     assert begun == ({PLACE: ArchivePosition(50, 0, 0, 50, 50)} if is_copied else {})
 
 
 def list_table_copy_days(partitions, size, history_a_day, spare_bytes_a_day, keep_days=400):
     """The days on which a table of a constant size is copied up to its end, in the first 400 days."""
-    schedule = FullCopySchedule(ArchiveCommit(1, "", "", 0, 1, ""), keep_days * 86_400)
+    schedule = FullCopySchedule(
+        ArchiveCommit(number=1, previous="", writer="", time_ms=0, timeline=1, kafka_id=""), keep_days * 86_400
+    )
     config = {"cleanup.policy": "compact"}
     sizes = [size // partitions] * partitions
-    point = RestorePoint(0, [TopicAtPoint(PLACE.topic_id, "table", 1, config, [0] * partitions, sizes, sizes)], {})
+    point = RestorePoint(
+        time_ms=0,
+        topics=[
+            TopicAtPoint(
+                topic_id=PLACE.topic_id,
+                name="table",
+                replicas=1,
+                config=config,
+                starts=[0] * partitions,
+                ends=sizes,
+                sizes=sizes,
+            )
+        ],
+        groups={},
+    )
     days = []
     for day in range(1, 401):
         history = schedule.histories.get(PLACE.topic_id, TopicHistory((day - 1) * DAY_MS))
@@ -180,7 +205,15 @@ def test_a_round_leaves_out_only_the_partitions_that_the_early_copy_has_covered(
 
 def test_an_early_copy_that_a_wrong_clock_dated_in_the_future_replaces_no_round():
     history = TopicHistory(900 * DAY_MS, follows_base=True)
-    head = ArchiveCommit(1, "", "", 900 * DAY_MS, 1, "", histories={PLACE.topic_id: history})
+    head = ArchiveCommit(
+        number=1,
+        previous="",
+        writer="",
+        time_ms=900 * DAY_MS,
+        timeline=1,
+        kafka_id="",
+        histories={PLACE.topic_id: history},
+    )
     schedule = FullCopySchedule(set_back(replace(head, base_ms=900 * DAY_MS), 200 * DAY_MS), KEEP_SECONDS)
     begun = schedule.begin_bases({PLACE: ArchivePosition(90, 0, 70, 70, 70)}, 200 * DAY_MS, None)
     assert begun == {PLACE: ArchivePosition(90, 0, 0, 70, 90)}

@@ -142,7 +142,11 @@ def test_a_transaction_that_hangs_for_days_keeps_few_surveys_and_the_offsets_fro
     history, place = PointHistory(), PartitionId("id", 0)
     for number in range(2000):
         groups = {"group": {place: number}}
-        taken = RestorePoint(number * 100_000, [TopicAtPoint("id", "sink", 3, {}, [0], [number])], groups)
+        taken = RestorePoint(
+            time_ms=number * 100_000,
+            topics=[TopicAtPoint(topic_id="id", name="sink", replicas=3, config={}, starts=[0], ends=[number])],
+            groups=groups,
+        )
         point = history.complete(taken, groups, {place: 5} if number > 5 else {}, ())
     assert (point.groups, point.held_back, point.topics[0].ends) == ({"group": {place: 5}}, {place: 500_000}, [5])
     assert len(history._surveys) == 12
@@ -151,10 +155,14 @@ def test_a_transaction_that_hangs_for_days_keeps_few_surveys_and_the_offsets_fro
 @pytest.mark.parametrize("is_first_point", [False, True])
 def test_a_topic_whose_transactions_overlap_and_take_an_hour_joins_the_points(is_first_point):
     history, place = PointHistory(), PartitionId("id", 0)
-    history.resume(None if is_first_point else RestorePoint(0, [], {}))
+    history.resume(None if is_first_point else RestorePoint(time_ms=0, topics=[], groups={}))
     for minute in range(60, 125):  # a record each minute, and a transaction begins each half hour
         groups = {"group": {place: minute}}
-        taken = RestorePoint(minute * 60_000, [TopicAtPoint("id", "sink", 3, {}, [0], [minute])], groups)
+        taken = RestorePoint(
+            time_ms=minute * 60_000,
+            topics=[TopicAtPoint(topic_id="id", name="sink", replicas=3, config={}, starts=[0], ends=[minute])],
+            groups=groups,
+        )
         point = history.complete(taken, groups, {place: minute // 30 * 30 - 30}, ())
     assert find_ends(point) == {"sink": [90]}
     assert 60 <= point.groups["group"][place] <= 90
@@ -167,8 +175,8 @@ def test_offsets_that_go_back_get_the_metadata_of_that_survey_and_never_a_later_
     for number, (text, offsets) in enumerate(surveys.items()):
         groups = {"group": offsets}
         metadata = {"group": dict.fromkeys(offsets, text)}
-        topic = TopicAtPoint("id", "sink", 3, {}, [0] * 4, [5 + number] * 4)
-        taken = RestorePoint(number, [topic], groups, streams_metadata=metadata)
+        topic = TopicAtPoint(topic_id="id", name="sink", replicas=3, config={}, starts=[0] * 4, ends=[5 + number] * 4)
+        taken = RestorePoint(time_ms=number, topics=[topic], groups=groups, streams_metadata=metadata)
         point = history.complete(taken, groups, {moving: 5} if number else {}, (), metadata)
     assert point.groups == {"group": {moving: 1, idle: 2, rewound: 0, new: 0}}
     assert point.streams_metadata == {"group": {moving: "earlier", idle: "earlier"}}

@@ -32,7 +32,14 @@ class WriterBench:
         self.archive = WrittenArchive(MemoryBucket(objects=self.bucket.objects).open())
         self.folder, self.tasks = folder, []
         self.assignment = WriterAssignment(
-            "main", KafkaAccess(("a:1",)), self.kafka.cluster_id, GROUP, ARCHIVE_ID, 1, self.bucket.url, 400 * 86400
+            name="main",
+            kafka=KafkaAccess(("a:1",)),
+            kafka_id=self.kafka.cluster_id,
+            group=GROUP,
+            archive_id=ARCHIVE_ID,
+            timeline=1,
+            url=self.bucket.url,
+            keep_seconds=400 * 86400,
         )
 
     def place(self, topic="orders", partition=0):

@@ -131,7 +131,9 @@ def test_what_is_written_together_is_of_about_the_same_time_and_nothing_is_lost(
         now += 100 * (number % 3)
         data += batch(offset, len(span), times=[T + now + at for at in span])
         offset += len(span)
-    made = PartitionSelection(offset, None, None, 10**6, "here", grain_ms=lambda: grain)
+    made = PartitionSelection(
+        end=offset, from_ms=None, to_ms=None, max_batch_bytes=10**6, where="here", grain_ms=lambda: grain
+    )
     pieces = list(made.output_batches(memoryview(data), 0, ()))
     before = [r for b in split_batches(memoryview(data), "here") for r in read_records(b)]
     after = [
@@ -154,9 +156,13 @@ def test_batches_whose_base_is_when_their_tombstones_go_are_split_all_the_same(a
         record = b"\0" + varint(stamp - horizon) + varint(number) + bytes(content_of(b"k", None))
         body += varint(len(record)) + record
     data = change_attributes(bytearray(assemble_batch(bytes(body), 0, len(stamps), horizon, stamps[-1])), attributes)
-    made = PartitionSelection(3, None, None, 10**6, "here", grain_ms=lambda: 100)
+    made = PartitionSelection(
+        end=3, from_ms=None, to_ms=None, max_batch_bytes=10**6, where="here", grain_ms=lambda: 100
+    )
     pieces = list(made.output_batches(memoryview(bytearray(data) + batch(3, 1, times=[T + hour])), 0, ()))
     assert [(piece.records, piece.next_offset) for piece in pieces] == [(2, 2), (1, 3)]
     assert [max_timestamp(piece.view) for piece in pieces] == [T + 5, T + hour]
-    (whole,) = PartitionSelection(3, None, None, 10**6, "here").output_batches(memoryview(bytearray(data)), 0, ())
+    (whole,) = PartitionSelection(end=3, from_ms=None, to_ms=None, max_batch_bytes=10**6, where="here").output_batches(
+        memoryview(bytearray(data)), 0, ()
+    )
     assert whole.records == 3, "without a rhythm it goes as it is"

@@ -17,7 +17,10 @@ from tests.unit.worker.selection.source_logs import LIMIT, SourceBatch, log_byte
 
 Headers = list[tuple[str, bytes | None]]
 CONNECT, SPRING, SLUICE, SHARE, SMALL_RYE, STREAMS = DeadLetterFormat
-WAYS = (RedriveRoute("orders", "orders", KAFKA_ID, 3, LIMIT), RedriveRoute("payments", "again", KAFKA_ID, 2, LIMIT))
+WAYS = (
+    RedriveRoute(origin="orders", target="orders", target_id=KAFKA_ID, partitions=3, max_batch_bytes=LIMIT),
+    RedriveRoute(origin="payments", target="again", target_id=KAFKA_ID, partitions=2, max_batch_bytes=LIMIT),
+)
 RULES = RedriveRules("Connect", WAYS, 2, skip=True)
 MARKS = RecordRules(mark="ns/job", drop_prefixes=failure_header_prefixes(CONNECT))
 
@@ -49,7 +52,14 @@ def headers_of(format_: DeadLetterFormat, origin: RecordOrigin) -> Headers:
 def redriven(log: list[SourceBatch], rules: RedriveRules = RULES, values: ValueRule | None = None) -> list[OutputBatch]:
     by = RedriveRouting(rules, "dlq-0", values)
     selection = PartitionSelection(
-        10**6, None, None, LIMIT, "dlq-0", replace(MARKS, values=values), "dlq/0", routing=by
+        end=10**6,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="dlq-0",
+        rules=replace(MARKS, values=values),
+        source="dlq/0",
+        routing=by,
     )
     return list(selection.output_batches(memoryview(bytearray(log_bytes(log))), 0, ()))
 

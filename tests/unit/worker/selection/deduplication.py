@@ -13,7 +13,16 @@ NO_ONE: frozenset[int] = frozenset()
 
 
 def selection(rules: RecordRules, end: int, deduplicator: Deduplicator | None = None) -> PartitionSelection:
-    return PartitionSelection(end, None, None, LIMIT, "t-3", rules, "t/3", deduplicator)
+    return PartitionSelection(
+        end=end,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="t-3",
+        rules=rules,
+        source="t/3",
+        deduplicator=deduplicator,
+    )
 
 
 def learn(chosen: PartitionSelection, data: bytes, position: int, take: Callable[..., None]) -> None:

@@ -40,7 +40,7 @@ def select(
     limit: int = 10**6,
 ) -> tuple[list[int], list[OutputBatch]]:
     """Offsets that were chosen (by the records' values), and the pieces."""
-    selection = PartitionSelection(end, from_ms, to_ms, limit, "t-0")
+    selection = PartitionSelection(end=end, from_ms=from_ms, to_ms=to_ms, max_batch_bytes=limit, where="t-0")
     pieces = list(selection.output_batches(memoryview(bytearray(data)), position, aborted))
     chosen = []
     for piece in pieces:

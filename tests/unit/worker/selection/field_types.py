@@ -13,7 +13,7 @@ NEW_STATUS = "enum Status { UNSPECIFIED = 0; NEW = 1; PAID = 2; CANCELLED = 3; }
 def protobuf(fields, value=None, types="", package="shop.v1", syntax="proto3"):
     imports = "".join(f'import "google/protobuf/{name}.proto";' for name in ("timestamp", "duration", "struct"))
     definition = f'syntax = "{syntax}"; package {package}; {imports} message Order {{ {fields} }} {types}'
-    schema = Schema("Protobuf", definition)
+    schema = Schema(format="Protobuf", definition=definition)
     message = message_factory.GetMessageClass(compile_schema(schema.text).message)()
     return schema, json_format.ParseDict(value or {}, message).SerializeToString(deterministic=True)
 

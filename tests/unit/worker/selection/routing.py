@@ -30,6 +30,20 @@ def letters(pieces: list[OutputBatch]) -> list[Row]:
 
 
 def assignment(partitioning: Partitioning | None, partitions: int = 3) -> Assignment:
-    access, route = KafkaAccess(("k:1",)), TopicRoute("s", KAFKA_ID, "t", KAFKA_ID, "s", LIMIT)
-    slices = tuple(Slice(0, number, 0, 10, 0) for number in range(partitions))
-    return Assignment("job", access, access, "g", "g", (route,), slices, partitioning=partitioning)
+    access, route = (
+        KafkaAccess(("k:1",)),
+        TopicRoute(
+            source="s", source_id=KAFKA_ID, target="t", target_id=KAFKA_ID, positions="s", max_batch_bytes=LIMIT
+        ),
+    )
+    slices = tuple(Slice(topic=0, partition=number, start=0, end=10, shard=0) for number in range(partitions))
+    return Assignment(
+        name="job",
+        source=access,
+        target=access,
+        group="g",
+        transactional_id_prefix="g",
+        routes=(route,),
+        slices=slices,
+        partitioning=partitioning,
+    )

@@ -53,7 +53,9 @@ def log_bytes(log: list[SourceBatch]) -> bytes:
 def pieces_of(
     data: bytes, rules: RecordRules, position: int = 0, end: int = 10**6, limit: int = LIMIT
 ) -> list[OutputBatch]:
-    selection = PartitionSelection(end, None, None, limit, "t-3", rules, "t/3")
+    selection = PartitionSelection(
+        end=end, from_ms=None, to_ms=None, max_batch_bytes=limit, where="t-3", rules=rules, source="t/3"
+    )
     return list(selection.output_batches(memoryview(bytearray(data)), position, ()))
 
 

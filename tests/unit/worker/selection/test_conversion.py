@@ -24,7 +24,7 @@ DEAD = DeadLetterTopic("dead", "id", 10**6, "ns/job")
 
 
 def map_id(old, new, by, **more):
-    return VersionMapping(old, by, **{"from_id": old, "from_guid": guid_of(old), "to_id": new, **more})
+    return VersionMapping(version=old, by=by, **{"from_id": old, "from_guid": guid_of(old), "to_id": new, **more})
 
 
 def write_record(place, number, payload, key_id, has_guids=True):
@@ -108,8 +108,8 @@ def test_an_expression_sees_the_old_shape_and_reveals_no_value():
 def test_plain_json_becomes_framed_avro_without_headers_that_name_other_schemas():
     stale = [(HEADER, by_guid(3)), ("apicurio.value.globalId", b"3"), ("trace", b"t")]
     rows = [(None, b'{"id": 7, "text": "a"}', stale, 0)]
-    mapping = VersionMapping(1, "Expression", to_id=12, cel="value")
-    assert rows_of(convert(rows, mapping, source=Schema("JSONSchema", "{}"))) == [
+    mapping = VersionMapping(version=1, by="Expression", to_id=12, cel="value")
+    assert rows_of(convert(rows, mapping, source=Schema(format="JSONSchema", definition="{}"))) == [
         (None, in_front(12) + encode(NEW, {"id": 7, "text": "a"}), stale[2:], 0)
     ]
 
@@ -117,7 +117,7 @@ def test_plain_json_becomes_framed_avro_without_headers_that_name_other_schemas(
 def test_a_target_without_framing_gets_bare_values():
     payload = encode(OLD, {"id": 7, "text": "a"})
     rows = [(None, in_front(1) + payload, [], 0), (None, payload, [(HEADER, by_guid(1))], 0)]
-    pieces = convert(rows, map_id(1, None, "Rules"), target=Schema("Avro", json.dumps(NEW)))
+    pieces = convert(rows, map_id(1, None, "Rules"), target=Schema(format="Avro", definition=json.dumps(NEW)))
     assert rows_of(pieces) == [(None, encode(NEW, {"id": 7, "text": "a"}), [], 0)] * 2
 
 
@@ -147,8 +147,8 @@ def test_values_that_outgrow_the_memory_are_converted_in_parts_or_refused(monkey
 def test_avro_whose_header_names_a_schema_isnt_migrated_by_a_topic_that_reads_no_headers():
     payload = encode(OLD, {"id": 7, "text": "a"})
     rows = [(None, payload, headers, 0) for headers in ([(HEADER, by_guid(9))], [])]
-    source, values = Schema("Avro", json.dumps(OLD)), ValueRule(TARGET, "Skip")
-    pieces = convert(rows, VersionMapping(1, "Rules", to_id=12), source=source, values=values)
+    source, values = Schema(format="Avro", definition=json.dumps(OLD)), ValueRule(TARGET, "Skip")
+    pieces = convert(rows, VersionMapping(version=1, by="Rules", to_id=12), source=source, values=values)
     assert rows_of(pieces) == [(None, in_front(12) + encode(NEW, {"id": 7, "text": "a"}), [], 0)]
     assert "its schema id is in a header" in pieces[0].samples[0].reason
 

@@ -25,7 +25,7 @@ keys = st.none() | st.sampled_from([b"", b"a", b"b", b"c", b"long" * 80])
 ids = st.lists(st.tuples(st.just("id"), st.none() | st.sampled_from([b"", b"1", b"2", b"3"])), max_size=2)
 WITH_IDS = {b'{"id": 1}': 1, b'{"n": 2, "id": 1.0}': 1, b'{"id": "1"}': "1", b'{"id": null}': None}
 values = st.none() | st.sampled_from([b"1", b"-1", b"5", b"not JSON", *WITH_IDS])
-SCHEMA = Schema("JSONSchema", '{"type": "integer", "minimum": 0}')
+SCHEMA = Schema(format="JSONSchema", definition='{"type": "integer", "minimum": 0}')
 rows = st.lists(st.tuples(keys, values, ids | st.just([("h", b"x")]), st.integers(-1, 20)), min_size=1, max_size=8)
 logs = st.lists(st.builds(SourceBatch, rows, st.sampled_from(CODECS)), min_size=1, max_size=6)
 asked_rules = st.builds(
@@ -151,7 +151,14 @@ class DeduplicationCase:
         superseded, before = before - len(chosen), len(chosen)
         if rules.values is not None:
             chosen = [(o, row) for o, row in chosen if row[1] in (None, b"1", b"5")]
-        return chosen, Counts(len(chosen), 0, filtered, superseded, present, before - len(chosen))
+        return chosen, Counts(
+            records=len(chosen),
+            bytes=0,
+            filtered=filtered,
+            superseded=superseded,
+            present=present,
+            invalid=before - len(chosen),
+        )
 
 
 def identity(row: Row, rules: RecordRules) -> object:
@@ -183,7 +190,17 @@ def test_what_is_left_out_is_what_the_documentation_says(
     def run(position: int) -> tuple[list[Row], list[int], list[Counts]]:
         deduplicating = selection(rules, end, case.deduplicator(position, end))
         pieces = list(deduplicating.output_batches(memoryview(bytearray(log_bytes(source))), position, ()))
-        said = [Counts(p.records, 0, p.filtered, p.superseded, p.present, p.invalid) for p in pieces]
+        said = [
+            Counts(
+                records=p.records,
+                bytes=0,
+                filtered=p.filtered,
+                superseded=p.superseded,
+                present=p.present,
+                invalid=p.invalid,
+            )
+            for p in pieces
+        ]
         return rows_of(pieces), [piece.next_offset for piece in pieces], said
 
     found, positions, said = run(0)
@@ -217,12 +234,17 @@ def test_our_own_records_say_nothing() -> None:
     assert made.scans_target
 
 
-@given(st.builds(Counts, *[st.integers(0, 9)] * 6), st.frozensets(st.integers(0, 10**6), max_size=4))
+@given(
+    st.builds(
+        Counts, **dict.fromkeys(("records", "bytes", "filtered", "superseded", "present", "invalid"), st.integers(0, 9))
+    ),
+    st.frozensets(st.integers(0, 10**6), max_size=4),
+)
 def test_counts_and_producers_survive_in_a_position(counts: Counts, producers: frozenset[int]) -> None:
-    position = Position(3, counts, producers)
+    position = Position(offset=3, counts=counts, producers=producers)
     assert Position.committed(3, position.metadata) == position
     assert producers_of("somebody else's") == frozenset()
 
 
 def test_counts_of_earlier_releases_are_read() -> None:
-    assert Counts.parse("r=5;b=70;f=2") == Counts(5, 70, 2)
+    assert Counts.parse("r=5;b=70;f=2") == Counts(records=5, bytes=70, filtered=2)

@@ -39,7 +39,7 @@ def select(cel, schema, *batches):
 )
 def test_a_replay_of_the_open_orders_leaves_out_the_shipped_one(kind, cel):
     definition, (placed, shipped, unspecified) = ORDERS[kind]
-    taken, counts = select(cel, Schema(kind, definition), [placed, shipped, unspecified])
+    taken, counts = select(cel, Schema(format=kind, definition=definition), [placed, shipped, unspecified])
     assert (taken, counts.filtered, counts.problems) == ([placed, unspecified], 1, ())
 
 

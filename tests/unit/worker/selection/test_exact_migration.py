@@ -15,10 +15,10 @@ from tests.unit.worker.selection.conversions import convert
 from tests.unit.worker.selection.source_logs import rows_of
 from tests.unit.worker.selection.values import encode, order
 
-JSON = Schema("JSONSchema", "{}")
+JSON = Schema(format="JSONSchema", definition="{}")
 PROTOBUF = Schema(
-    "Protobuf",
-    'syntax = "proto3";'
+    format="Protobuf",
+    definition='syntax = "proto3";'
     + "".join(f'import "google/protobuf/{name}.proto";' for name in ("timestamp", "duration", "struct"))
     + "message Order { google.protobuf.Timestamp a = 1; google.protobuf.Duration wait = 2;"
     " optional double weight = 3; google.protobuf.Struct extra = 4; }",
@@ -31,7 +31,7 @@ UNKNOWN_FIELD = PROTOBUF, TIME[1] + b"\x78\x01"
 
 
 def avro(type_, value):
-    return Schema("Avro", json.dumps(order(a=type_))), encode(order(a=type_), {"a": value})
+    return Schema(format="Avro", definition=json.dumps(order(a=type_))), encode(order(a=type_), {"a": value})
 
 
 def text(value):
@@ -39,7 +39,7 @@ def text(value):
 
 
 def migrate(source, cel, target):
-    mapping = VersionMapping(1, "Expression", cel=cel)
+    mapping = VersionMapping(version=1, by="Expression", cel=cel)
     return rows_of(convert([(b"\xff", source[1], [("h", b"\xfe")], 0)], mapping, source=source[0], target=target[0]))[
         0
     ][1]
@@ -103,6 +103,8 @@ def test_a_record_that_would_lose_something_is_invalid(source, cel, target, caus
 
 
 def test_a_default_is_not_added_at_the_cost_of_a_doubled_key():
-    new = compile_schema(SchemaText("JSONSchema", '{"required": ["b"], "properties": {"b": {"default": 0}}}'))
+    new = compile_schema(
+        SchemaText(format="JSONSchema", definition='{"required": ["b"], "properties": {"b": {"default": 0}}}')
+    )
     with pytest.raises(MisfitError, match="contains the same key twice"):
         new.make_converter(compile_schema(JSON.text))(b'{"a": 1, "a": 2}')

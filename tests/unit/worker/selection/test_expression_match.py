@@ -127,7 +127,7 @@ def order(**said: Any) -> bytes:
 
 def by(schema: Any, cel: str, on_error: str = "Fail", **more: Any) -> RecordRules:
     """Values are read by the source's schema."""
-    return replace(asked(cel, on_error), read_by=Schema("Avro", json.dumps(schema), **more))
+    return replace(asked(cel, on_error), read_by=Schema(format="Avro", definition=json.dumps(schema), **more))
 
 
 @pytest.mark.parametrize(
@@ -205,5 +205,7 @@ def test_another_expression_is_another_replay_and_workers_are_told_it() -> None:
 
 def test_json_values_are_read_with_their_topics_framing() -> None:
     log: list[Row] = [(b"k", b'\0\0\0\0\x01{"n": %d}' % n, [], 0) for n in (2, 3)]
-    rules = replace(asked("value.n == 2"), read_by=Schema("JSONSchema", '{"type": "object"}', "Confluent"))
+    rules = replace(
+        asked("value.n == 2"), read_by=Schema(format="JSONSchema", definition='{"type": "object"}', framing="Confluent")
+    )
     assert rows_of(pieces_of(log_bytes([SourceBatch(log, 0)]), rules)) == log[:1]

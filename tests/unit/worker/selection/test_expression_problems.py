@@ -57,7 +57,16 @@ def test_each_is_counted_once_however_often_workers_are_killed(batches, on_error
     rules = RecordRules(expression=ExpressionRule(CEL, False, on_error))
     position, metadata = 0, Counts().to_offset_metadata()
     while position < len(values):
-        selection = PartitionSelection(len(values), None, None, 120, "t-3", rules, "t/3", maximum_rate=maximum_rate)
+        selection = PartitionSelection(
+            end=len(values),
+            from_ms=None,
+            to_ms=None,
+            max_batch_bytes=120,
+            where="t-3",
+            rules=rules,
+            source="t/3",
+            maximum_rate=maximum_rate,
+        )
         outputs = list(selection.output_batches(memoryview(bytearray(write_log(*batches))), position, ()))
         committed, *others = outputs[:batches_until_killed]
         counts = sum((batch.counts() for batch in (committed, *others)), Counts.parse(metadata))
@@ -87,7 +96,9 @@ def test_a_cause_survives_the_operators_that_hold_errors_back():
 
 
 def test_a_topic_with_a_json_schema_has_values_that_are_not_json():
-    assert count_causes(Schema("JSONSchema", "{}", "None"), "value.n > 1", b"{") == {"NotJSON": (1, 0)}
+    assert count_causes(Schema(format="JSONSchema", definition="{}", framing="None"), "value.n > 1", b"{") == {
+        "NotJSON": (1, 0)
+    }
 
 
 @pytest.mark.parametrize("pause", ["", "lag:1234"])
@@ -95,7 +106,9 @@ def test_a_topic_with_a_json_schema_has_values_that_are_not_json():
 def test_released_versions_read_a_position_with_problems_and_lose_no_count(pause, reason):
     problems = tuple(ProblemCount(cause, 10**12, 10**15, reason) for cause in ExpressionProblem)
     samples = tuple(invalid_sample(offset, "x" * 300) for offset in range(10))
-    metadata = Counts(5, 6, filtered=7, samples=samples, problems=problems).to_offset_metadata((), pause, 8)
+    metadata = Counts(records=5, bytes=6, filtered=7, samples=samples, problems=problems).to_offset_metadata(
+        (), pause, 8
+    )
     assert len(metadata.encode()) <= 4096
     earlier = FIRST_RELEASE.fullmatch(metadata)
     assert (earlier["records"], earlier["filtered"], earlier["samples"][:3]) == ("5", "7", "[[0")

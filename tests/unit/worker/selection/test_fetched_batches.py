@@ -96,7 +96,11 @@ def test_in_the_middle_of_a_range_by_time_batches_go_as_they_are(codec: int, mon
     monkeypatch.setattr(PartitionSelection, "_open", None)
     records = write_batch([Record(0, time, content_of(None, b"0")) for time in (120, 100, 199, 150)])
     data = assemble_batch(compress(codec, records[HEADER_BYTES:]), codec, 4, 120, 199)
-    pieces = list(PartitionSelection(9, 100, 200, 10**6, "t-0").output_batches(memoryview(bytearray(data)), 0, ()))
+    pieces = list(
+        PartitionSelection(end=9, from_ms=100, to_ms=200, max_batch_bytes=10**6, where="t-0").output_batches(
+            memoryview(bytearray(data)), 0, ()
+        )
+    )
     assert [piece.view for piece in pieces] == [data]
 
 
@@ -147,7 +151,7 @@ def test_of_what_grows_much_when_it_is_unpacked_less_is_opened_together() -> Non
         BASE_OFFSET.pack_into(packed, 0, offset)
         data += packed
     assert len(data) < 20_000
-    chosen = PartitionSelection(40, None, None, 1_000_000, "here")
+    chosen = PartitionSelection(end=40, from_ms=None, to_ms=None, max_batch_bytes=1_000_000, where="here")
 
     def sizes() -> list[int]:
         return [len(batches) for batches, _, _ in chosen.groups(memoryview(data), 0, (), frozenset())]

@@ -53,12 +53,20 @@ def redrive(data, start, end, gaps=NO_OFFSETS, rate=None):
     """The positions that may be committed, and the offsets of the dead letters that were sent."""
     rules = replace(MARKS, key=BytesMatch(exact=("yes",)))
     selection = PartitionSelection(
-        end, 5, None, LIMIT, "dlq-0", rules, "dlq/0", routing=RedriveRouting(RULES, "dlq-0"), maximum_rate=rate
+        end=end,
+        from_ms=5,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="dlq-0",
+        rules=rules,
+        source="dlq/0",
+        routing=RedriveRouting(RULES, "dlq-0"),
+        maximum_rate=rate,
     )
     partition = PartitionCopy(
         source=DLQ,
         destinations=(),
-        route=TopicRoute("dlq", "", "", "", "dlq", LIMIT),
+        route=TopicRoute(source="dlq", source_id="", target="", target_id="", positions="dlq", max_batch_bytes=LIMIT),
         committed_as=DLQ,
         selection=replace(selection, gaps=gaps, lists_passed_over=True),
         position=start,

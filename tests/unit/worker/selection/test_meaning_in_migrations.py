@@ -30,16 +30,20 @@ MONEY = {"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}
 
 def avro(type_, value=None):
     """A schema with the one field ``a``, and a payload. fastavro writes whole numbers as they are."""
-    return Schema("Avro", json.dumps(order(a=type_))), b"" if value is None else encode(order(a=type_), {"a": value})
+    return Schema(format="Avro", definition=json.dumps(order(a=type_))), b"" if value is None else encode(
+        order(a=type_), {"a": value}
+    )
 
 
 def text(declaration, value=None):
     schema = {"type": "object", "properties": {"a": declaration}}
-    return Schema("JSONSchema", json.dumps(schema)), json.dumps({"a": value}, separators=(",", ":")).encode()
+    return Schema(format="JSONSchema", definition=json.dumps(schema)), json.dumps(
+        {"a": value}, separators=(",", ":")
+    ).encode()
 
 
 def migrate(source, cel, target):
-    mapping = VersionMapping(1, "Expression" if cel else "Rules", cel=cel)
+    mapping = VersionMapping(version=1, by="Expression" if cel else "Rules", cel=cel)
     return rows_of(convert([(None, source[1], [], 0)], mapping, source=source[0], target=target[0]))[0][1]
 
 
@@ -146,7 +150,7 @@ def test_a_time_in_json_is_found_through_references_lists_and_maps():
         time = {"type": "integer", "title": f"io.debezium.time.{name}"}
         node = {"properties": {"at": {"items": {"additionalProperties": time}}, "next": {"$ref": "#/$defs/node"}}}
         value = {"n": 5, "next": {"next": {"at": [{"x": count}]}}}
-        schema = Schema("JSONSchema", json.dumps({"$ref": "#/$defs/node", "$defs": {"node": node}}))
+        schema = Schema(format="JSONSchema", definition=json.dumps({"$ref": "#/$defs/node", "$defs": {"node": node}}))
         return schema, json.dumps(value, separators=(",", ":")).encode()
 
     check_all_ways([declare("Timestamp", MILLIS)], [declare("MicroTimestamp", MILLIS * 1000)])

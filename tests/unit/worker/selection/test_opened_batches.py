@@ -175,7 +175,7 @@ def test_batches_that_become_too_much_together_are_opened_in_parts(
     assert rows_of(pieces) == expected
     reached = pieces[len(pieces) // 2].next_offset
     assert rows_of(pieces_of(data, rules, reached)) == expected[reached:]
-    chosen = PartitionSelection(LIMIT, None, None, LIMIT, "t-3")
+    chosen = PartitionSelection(end=LIMIT, from_ms=None, to_ms=None, max_batch_bytes=LIMIT, where="t-3")
     parts: list[list[int]] = [
         columns.offsets.tolist()
         for batches, position, _ in chosen.groups(memoryview(bytearray(data)), 0, (), frozenset())
@@ -265,7 +265,7 @@ def test_the_codec_of_the_source_stays() -> None:
 
 def test_a_compressed_batch_is_split_for_a_target_that_stores_records_uncompressed() -> None:
     rows = [(b"k", bytes(1000), [], number) for number in range(30)]
-    selection = PartitionSelection(10**6, None, None, 10_000, "t-0", codecs=[0])
+    selection = PartitionSelection(end=10**6, from_ms=None, to_ms=None, max_batch_bytes=10_000, where="t-0", codecs=[0])
     pieces = list(selection.output_batches(memoryview(bytearray(log_bytes([SourceBatch(rows, 1)]))), 0, ()))
     assert rows_of(pieces) == rows
     assert all(1000 * piece.records < len(piece.view) <= 10_000 for piece in pieces)

@@ -43,7 +43,16 @@ def list_sets(batches):
 )
 @settings(deadline=None)
 def test_a_worker_that_restarts_after_any_portion_writes_and_counts_the_same(log, rules, routing, maximum_rate, data):
-    unlimited = PartitionSelection(10**6, None, None, LIMIT, "t-3", rules, "t/3", routing=routing)
+    unlimited = PartitionSelection(
+        end=10**6,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="t-3",
+        rules=rules,
+        source="t/3",
+        routing=routing,
+    )
     limited = replace(unlimited, maximum_rate=maximum_rate)
     sets = list_sets(select(limited, log))
     for together in sets:
@@ -62,7 +71,9 @@ def test_a_large_compressed_batch_becomes_full_portions_and_small_ones_stay_as_t
     large, small = (
         SourceBatch([(b"k", b"value", [], number) for number in range(count)], ZSTD) for count in (7000, 60)
     )
-    selection = PartitionSelection(10**6, None, None, LIMIT, "t-3", maximum_rate=MaximumRate(200, None))
+    selection = PartitionSelection(
+        end=10**6, from_ms=None, to_ms=None, max_batch_bytes=LIMIT, where="t-3", maximum_rate=MaximumRate(200, None)
+    )
     batches = select(selection, [large, small])
     assert [batch.records for batch in batches] == [100] * 70 + [60]
     assert log_bytes([large, small]).endswith(bytes(batches[-1].view))

@@ -25,7 +25,16 @@ def copied(source: list[bytes | None], there: list[bytes | None], rules: RecordR
     """Which of these values are copied where the target holds those."""
     made = Deduplicator(rules, "t/3", EntryBudget().take)
     learn(selection(RecordRules(), LIMIT), written(there), 0, made.learn_target)
-    chosen = PartitionSelection(LIMIT, None, None, LIMIT, "t-3", rules, "t/3", made)
+    chosen = PartitionSelection(
+        end=LIMIT,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="t-3",
+        rules=rules,
+        source="t/3",
+        deduplicator=made,
+    )
     pieces = list(chosen.output_batches(memoryview(bytearray(written(source))), 0, ()))
     return [int(key or b"") for key, *_ in rows_of(pieces)]
 
@@ -80,7 +89,9 @@ def record(**fields: Any) -> dict[str, Any]:
 
 
 def by(source: Any, target: Any, **more: Any) -> RecordRules:
-    schemas = [None if one is None else Schema("Avro", json.dumps(one), **more) for one in (source, target)]
+    schemas = [
+        None if one is None else Schema(format="Avro", definition=json.dumps(one), **more) for one in (source, target)
+    ]
     return RecordRules(skip_present=True, id_field=("id",), read_by=schemas[0], read_there=schemas[1])
 
 
@@ -102,8 +113,8 @@ def test_schema_ids_tell_versions_apart_that_have_the_same_bytes() -> None:
     rules = RecordRules(
         skip_present=True,
         id_field=("id",),
-        read_by=Schema("Avro", json.dumps(one), "Confluent", 1),
-        read_there=Schema("Avro", json.dumps(other), "Confluent", 2),
+        read_by=Schema(format="Avro", definition=json.dumps(one), framing="Confluent", schema_id=1),
+        read_there=Schema(format="Avro", definition=json.dumps(other), framing="Confluent", schema_id=2),
     )
     source: list[bytes | None] = [b"\0\0\0\0\1" + avro(one, {"id": number, "of": 9}) for number in range(3)]
     assert copied(source, [b"\0\0\0\0\2" + avro(other, {"of": 1, "id": 2})], rules) == [0, 1]

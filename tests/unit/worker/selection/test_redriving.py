@@ -181,7 +181,7 @@ def test_what_pointers_point_to_is_sent_as_it_is_and_what_is_gone_is_told(
 ) -> None:
     there = [row for laid in log for row in laid.rows]
     by = RedriveRouting(replace(RULES, format="ShareGroup", ways=(replace(WAYS[0], origin_id=KAFKA_ID),)), "dlq-0")
-    plain = PartitionSelection(10**6, None, None, LIMIT, "orders-1")
+    plain = PartitionSelection(end=10**6, from_ms=None, to_ms=None, max_batch_bytes=LIMIT, where="orders-1")
     for batches, position, _ in plain.groups(memoryview(bytearray(log_bytes(log))), 0, (), frozenset()):
         columns, _ = plain.opened(batches, position)
         found = {
@@ -201,7 +201,16 @@ def test_what_pointers_point_to_is_sent_as_it_is_and_what_is_gone_is_told(
             expected.append((key, value, [*own, *headers], time))
         else:
             gone += 1
-    selection = PartitionSelection(10**6, None, None, LIMIT, "dlq-0", NO_RULES, "dlq/0", routing=by)
+    selection = PartitionSelection(
+        end=10**6,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="dlq-0",
+        rules=NO_RULES,
+        source="dlq/0",
+        routing=by,
+    )
     pieces = list(selection.output_batches(memoryview(bytearray(log_bytes([SourceBatch(rows, 0)]))), 0, ()))
     limited = [one for one in expected if replays(one) < RULES.max_replays]
     assert [one for piece in pieces for one in rows_of([piece])] == limited
@@ -218,13 +227,22 @@ def test_a_record_of_a_partition_that_is_younger_than_the_pointer_is_not_the_one
     dated: int, begins: int, sent: int
 ) -> None:
     by = RedriveRouting(replace(RULES, format="ShareGroup", ways=(replace(WAYS[0], origin_id=KAFKA_ID),)), "dlq-0")
-    plain = PartitionSelection(10**6, None, None, LIMIT, "orders-1")
+    plain = PartitionSelection(end=10**6, from_ms=None, to_ms=None, max_batch_bytes=LIMIT, where="orders-1")
     log = log_bytes([SourceBatch([(b"k", b"v", [], dated)], 0)])
     ((batches, position, _),) = plain.groups(memoryview(bytearray(log)), 0, (), frozenset())
     by.originals.found[RecordOrigin("orders", 1, 0)] = read_row(plain.opened(batches, position)[0], 0)
     by.originals.begins_ms[TopicPartition("orders", 1)] = begins
     pointer: Row = (None, None, headers_of(SHARE, RecordOrigin("orders", 1, 0)), 1_000_000)
-    selection = PartitionSelection(10**6, None, None, LIMIT, "dlq-0", NO_RULES, "dlq/0", routing=by)
+    selection = PartitionSelection(
+        end=10**6,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="dlq-0",
+        rules=NO_RULES,
+        source="dlq/0",
+        routing=by,
+    )
     (piece,) = selection.output_batches(memoryview(bytearray(log_bytes([SourceBatch([pointer], 0)]))), 0, ())
     assert (piece.records, piece.unresolvable) == (sent, 1 - sent)
     assert ["newer record" in one.reason for one in piece.samples] == [True] * (1 - sent)
@@ -263,8 +281,8 @@ def test_the_headers_of_another_format_are_known_by_their_names() -> None:
 
 
 OF_TARGETS = (
-    ("again", Schema("JSONSchema", '{"type": "string"}')),
-    ("orders", Schema("JSONSchema", '{"type": "integer"}')),
+    ("again", Schema(format="JSONSchema", definition='{"type": "string"}')),
+    ("orders", Schema(format="JSONSchema", definition='{"type": "integer"}')),
 )
 TEXT, NUMBER = b'"private"', b"7"
 
@@ -305,14 +323,23 @@ def test_what_a_pointer_points_to_is_judged_and_the_pointer_is_the_dead_letter()
     rules = replace(RULES, format="ShareGroup", ways=(replace(WAYS[0], origin_id=KAFKA_ID),))
     dead = DeadLetterTopic("dead", "id", LIMIT, "ns/job")
     by = RedriveRouting(rules, "dlq-0", ValueRule(None, "DeadLetter", True, dead, OF_TARGETS))
-    plain = PartitionSelection(10**6, None, None, LIMIT, "orders-1")
+    plain = PartitionSelection(end=10**6, from_ms=None, to_ms=None, max_batch_bytes=LIMIT, where="orders-1")
     ((batches, position, _),) = plain.groups(
         memoryview(bytearray(log_bytes([SourceBatch([(b"k", TEXT, [], 0)], 0)]))), 0, (), frozenset()
     )
     by.originals.found[RecordOrigin("orders", 1, 0)] = read_row(plain.opened(batches, position)[0], 0)
     pointer: Row = (None, None, headers_of(SHARE, RecordOrigin("orders", 1, 0)), 5)
     asked = RecordRules(values=ValueRule(None, "DeadLetter", True, dead, OF_TARGETS))
-    selection = PartitionSelection(10**6, None, None, LIMIT, "dlq-0", asked, "dlq/0", routing=by)
+    selection = PartitionSelection(
+        end=10**6,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="dlq-0",
+        rules=asked,
+        source="dlq/0",
+        routing=by,
+    )
     (piece,) = selection.output_batches(memoryview(bytearray(log_bytes([SourceBatch([pointer], 0)]))), 0, ())
     assert (piece.records, piece.invalid) == (0, 1)
     assert (piece.samples[0].key, piece.samples[0].value) == ("k", TEXT.decode())
@@ -342,7 +369,7 @@ def share(originals, letters, rules=MARKS, codec=0, limit=LIMIT):
     """The rows that a Redrive sends for a share group's letters, and its counts."""
     way = replace(WAYS[0], origin_id=KAFKA_ID, max_batch_bytes=limit)
     by = RedriveRouting(replace(RULES, format="ShareGroup", ways=(way,)), "dlq-0")
-    plain = PartitionSelection(10**6, None, None, LIMIT, "orders-1")
+    plain = PartitionSelection(end=10**6, from_ms=None, to_ms=None, max_batch_bytes=LIMIT, where="orders-1")
     ((batches, _, _),) = plain.groups(
         memoryview(bytearray(log_bytes([SourceBatch(originals, codec)]))), 0, (), frozenset()
     )
@@ -351,7 +378,16 @@ def share(originals, letters, rules=MARKS, codec=0, limit=LIMIT):
         {RecordOrigin("orders", 1, index): read_row(columns, index) for index in range(len(columns))}
     )
     rules = replace(rules, mark="ns/job", drop_prefixes=failure_header_prefixes(SHARE))
-    selection = PartitionSelection(10**6, None, None, limit, "dlq-0", rules, "dlq/0", routing=by)
+    selection = PartitionSelection(
+        end=10**6,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=limit,
+        where="dlq-0",
+        rules=rules,
+        source="dlq/0",
+        routing=by,
+    )
     data = memoryview(bytearray(log_bytes([SourceBatch(letters, 0)])))
     ((batches, _, _),) = selection.groups(data, 0, (), frozenset())
     by.originals.learn(*selection.opened(batches, 0))

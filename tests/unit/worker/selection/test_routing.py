@@ -28,7 +28,9 @@ from tests.unit.worker.selection.validated_logs import logs as valued_logs
 
 
 def shared_out(data: bytes, by: KeyRouting, rules: RecordRules = NO_RULES, position: int = 0) -> list[OutputBatch]:
-    selection = PartitionSelection(10**6, None, None, LIMIT, "t-3", rules, "t/3", routing=by)
+    selection = PartitionSelection(
+        end=10**6, from_ms=None, to_ms=None, max_batch_bytes=LIMIT, where="t-3", rules=rules, source="t/3", routing=by
+    )
     return list(selection.output_batches(memoryview(bytearray(data)), position, ()))
 
 
@@ -90,7 +92,16 @@ def test_the_latest_of_each_key_is_the_latest_of_its_source_partition(
     data = log_bytes(log)
     rules = RecordRules(latest_per_key=True)
     deduplicator = Deduplicator(rules, "t/3", lambda _: None)
-    plain = PartitionSelection(10**6, None, None, LIMIT, "t-3", rules, "t/3", deduplicator)
+    plain = PartitionSelection(
+        end=10**6,
+        from_ms=None,
+        to_ms=None,
+        max_batch_bytes=LIMIT,
+        where="t-3",
+        rules=rules,
+        source="t/3",
+        deduplicator=deduplicator,
+    )
     for batches, position, _ in plain.groups(memoryview(bytearray(data)), 0, (), frozenset()):
         deduplicator.learn_range(*plain.opened(batches, position))
     shared = replace(plain, routing=KeyRouting(KeyPlacement(destinations), 0))
@@ -110,7 +121,7 @@ def test_what_goes_to_one_partition_shares_one_sequence_of_one_producer() -> Non
 
 def test_source_partitions_share_their_destinations_since_a_thousand_times_a_thousand_would_fill_the_memory() -> None:
     shard = Shard(assignment(Partitioning(by_key=2)), 0, None, lambda: None)
-    partitions = shard.partitions(dict.fromkeys(shard.committed_as, Position(0, Counts())))
+    partitions = shard.partitions(dict.fromkeys(shard.committed_as, Position(offset=0, counts=Counts())))
     assert [len(p.destinations) for p in partitions] == [2, 2, 2]
     assert len({id(destination) for p in partitions for destination in p.destinations}) == 2
 

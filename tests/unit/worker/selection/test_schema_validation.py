@@ -45,7 +45,11 @@ def test_in_batches_as_one_by_one(log: list[SourceBatch], key: BytesMatch | None
     pieces = pieces_of(log_bytes(log), rules(key=key))
     assert rows_of(pieces) == valid
     counts = sum(
-        (Counts(p.records, len(p.view), p.filtered, invalid=p.invalid, samples=p.samples) for p in pieces), Counts()
+        (
+            Counts(records=p.records, bytes=len(p.view), filtered=p.filtered, invalid=p.invalid, samples=p.samples)
+            for p in pieces
+        ),
+        Counts(),
     )
     assert (counts.records, counts.filtered) == (len(valid), len(everything) - len(asked))
     assert counts.invalid == len(wrong)
@@ -98,10 +102,10 @@ def test_a_replay_that_is_to_fail_names_the_record_and_not_what_is_in_it() -> No
 
 def test_samples_come_back_from_a_positions_metadata() -> None:
     samples = invalid_sample(7, "it isn't; s=x;by=5;eg=[]\n", b"\xffk", "ä".encode()), invalid_sample(9, "no")
-    counts = Counts(1, 2, invalid=3, samples=samples)
+    counts = Counts(records=1, bytes=2, invalid=3, samples=samples)
     assert Counts.parse(counts.to_offset_metadata()) == counts
-    assert Counts.parse("r=1;b=2;f=3") == Counts(1, 2, 3)
-    assert Counts(1, 2, 3).to_offset_metadata() == "r=1;b=2;f=3"
+    assert Counts.parse("r=1;b=2;f=3") == Counts(records=1, bytes=2, filtered=3)
+    assert Counts(records=1, bytes=2, filtered=3).to_offset_metadata() == "r=1;b=2;f=3"
 
 
 @given(
@@ -123,7 +127,14 @@ def test_samples_give_way_to_what_is_needed(sessions: int) -> None:
     """Producers of a replay that takes months, and counts as large as can be."""
     producers = frozenset(range(2**62, 2**62 + sessions))
     samples = tuple(invalid_sample(2**62, "é" * 240, b"k" * 100, b"v" * 100) for _ in range(MOST_SAMPLES))
-    position = Position(5, Counts(*[2**62] * 6, samples=limit_samples(samples)), producers)
+    position = Position(
+        offset=5,
+        counts=Counts(
+            **dict.fromkeys(("records", "bytes", "filtered", "superseded", "present", "invalid"), 2**62),
+            samples=limit_samples(samples),
+        ),
+        producers=producers,
+    )
     assert len(position.metadata.encode()) <= 4096
     found = Position.committed(5, position.metadata)
     assert found.producers == producers
@@ -133,7 +144,16 @@ def test_samples_give_way_to_what_is_needed(sessions: int) -> None:
 
 def test_a_workers_plan_says_values_only_if_they_are_looked_at() -> None:
     def plan(asked: RecordRules) -> Assignment:
-        return Assignment("n", KafkaAccess(("k:1",)), KafkaAccess(("k:1",)), "g", "t", (), (), rules=asked)
+        return Assignment(
+            name="n",
+            source=KafkaAccess(("k:1",)),
+            target=KafkaAccess(("k:1",)),
+            group="g",
+            transactional_id_prefix="t",
+            routes=(),
+            slices=(),
+            rules=asked,
+        )
 
     assert Assignment.from_json(plan(rules("Fail", full=True)).to_json()) == plan(rules("Fail", full=True))
     assert "values" not in json.loads(plan(RecordRules(mark="m")).to_json())["rules"]

@@ -113,21 +113,28 @@ def test_a_batch_with_hundreds_of_different_ids_has_each_record_counted():
     ],
 )
 def test_a_framing_that_isnt_read_is_named(framing, value, headers, hint):
-    assert hint in make_validator(Schema("Avro", json.dumps(AMOUNTS), framing))(value, headers)[0]
+    assert (
+        hint
+        in make_validator(Schema(format="Avro", definition=json.dumps(AMOUNTS), framing=framing))(value, headers)[0]
+    )
 
 
 def test_a_schema_without_versions_ignores_headers_as_it_always_did():
-    assert make_validator(Schema("Avro", json.dumps(AMOUNTS)))(PAYLOAD, [(HEADER, by_guid(9))]) is None
-    framed = make_validator(Schema("Avro", json.dumps(AMOUNTS), "Confluent", 1))
+    assert (
+        make_validator(Schema(format="Avro", definition=json.dumps(AMOUNTS)))(PAYLOAD, [(HEADER, by_guid(9))]) is None
+    )
+    framed = make_validator(Schema(format="Avro", definition=json.dumps(AMOUNTS), framing="Confluent", schema_id=1))
     assert framed(in_front(1) + PAYLOAD, [(HEADER, by_guid(9))]) is None
 
 
 def test_bytes_behind_a_frame_have_no_length():
-    assert make_validator(Schema("Avro", '"bytes"', "Confluent"))(in_front(1) + b"hello") is None
+    assert (
+        make_validator(Schema(format="Avro", definition='"bytes"', framing="Confluent"))(in_front(1) + b"hello") is None
+    )
 
 
 def test_json_is_selected_behind_the_topics_framing_even_if_it_is_invalid():
-    schema = Schema("JSONSchema", '{"required": ["id"]}', "Confluent")
+    schema = Schema(format="JSONSchema", definition='{"required": ["id"]}', framing="Confluent")
     assert select(schema, "value.n == 2", (in_front(1) + b'{"n": 1}', []), (in_front(5) + b'{"n": 2}', [])) == [1]
 
 

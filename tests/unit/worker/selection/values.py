@@ -46,10 +46,22 @@ def by_guid(number):
 def with_versions(definitions, format_="Avro", **more):
     """A framed schema with these definitions by their ids; the last is the current one."""
     versions = tuple(
-        SchemaVersion(SchemaText(format_, one if isinstance(one, str) else json.dumps(one)), id_, guid_of(id_), number)
+        SchemaVersion(
+            SchemaText(format=format_, definition=one if isinstance(one, str) else json.dumps(one)),
+            id_,
+            guid_of(id_),
+            number,
+        )
         for number, (id_, one) in enumerate(definitions.items(), 1)
     )
-    return Schema(format_, versions[-1].text.definition, "Confluent", versions[-1].id, versions=versions, **more)
+    return Schema(
+        format=format_,
+        definition=versions[-1].text.definition,
+        framing="Confluent",
+        schema_id=versions[-1].id,
+        versions=versions,
+        **more,
+    )
 
 
 def make_validator(schema):

@@ -72,10 +72,10 @@ class Sites:
         self.primary.compares_epochs, self.standby.rolls_every_batch = True, False
         self.primary.create_topic("orders", 2)
         self.standby.create_topic(OFFSET_MAP_TOPIC, 2)
-        self.admin, self.map = KafkaAdmin(ConnectionSettings((STANDBY,))), OffsetMap()
+        self.admin, self.map = KafkaAdmin(ConnectionSettings(bootstrap_servers=(STANDBY,))), OffsetMap()
         self.shards, self.limits, self.fills, self.tasks = 1, WorkerLimits(), {}, []
         self.standby_options = {}
-        access = ArchiveAccess(BucketAddress(self.bucket.url), keys={"key": b"01" * 32})
+        access = ArchiveAccess(BucketAddress(url=self.bucket.url), keys={"key": b"01" * 32})
         (folder / ACCESS_FILE).write_text(access.to_json())
         self.set_options()
 
@@ -112,16 +112,36 @@ class Sites:
         for name, (topic, commit) in self.fills.items():
             for n, start in enumerate(topic.starts):
                 end = commit.positions[PartitionId(topic.topic_id, n)].offset
-                slices.append(Slice(len(routes), n, start, end, n % self.shards))
+                slices.append(Slice(topic=len(routes), partition=n, start=start, end=end, shard=n % self.shards))
                 commits.append(commit.number)
-            routes.append(TopicRoute(name, topic.topic_id, name, self.standby.topics[name].id, name, 10**6))
+            routes.append(
+                TopicRoute(
+                    source=name,
+                    source_id=topic.topic_id,
+                    target=name,
+                    target_id=self.standby.topics[name].id,
+                    positions=name,
+                    max_batch_bytes=10**6,
+                )
+            )
         return Assignment(
-            *("west", access, access, GROUP, GROUP, tuple(routes), tuple(slices)),
+            name="west",
+            source=access,
+            target=access,
+            group=GROUP,
+            transactional_id_prefix=GROUP,
+            routes=tuple(routes),
+            slices=tuple(slices),
             limits=self.limits,
             skip_expired=True,
             archive=ArchiveReading(self.repository.identity.archive_id),
             bookmarks=tuple((part.start,) for part in slices),
-            standby=StandbyCopy(1, self.standby.topics[OFFSET_MAP_TOPIC].id, tuple(commits), **self.standby_options),
+            standby=StandbyCopy(
+                timeline=1,
+                map_topic_id=self.standby.topics[OFFSET_MAP_TOPIC].id,
+                commits=tuple(commits),
+                **self.standby_options,
+            ),
         )
 
     def make_worker(self, shard=0):

@@ -218,7 +218,9 @@ async def test_a_topic_is_outdated_if_a_commit_that_it_needs_has_expired(sites, 
         sites.plan_fill()
     sites.write()
     await sites.archive()
-    await sites.repository.catalog.amend(ArchiveExpiry(sites.head, {sites.primary.topics["held"].id: 1}))
+    await sites.repository.catalog.amend(
+        ArchiveExpiry(first_commit=sites.head, kept={sites.primary.topics["held"].id: 1})
+    )
 
     async with sites.following():
         await wait_until(lambda: sites.has_caught_up("held"))
@@ -230,7 +232,7 @@ async def test_a_worker_that_is_up_to_date_continues_after_an_expiry_and_a_new_i
     await fill_three_records(sites)
     async with sites.following():
         await asyncio.sleep(1)
-        await sites.repository.catalog.amend(ArchiveExpiry(sites.head))
+        await sites.repository.catalog.amend(ArchiveExpiry(first_commit=sites.head))
         await asyncio.sleep(10)
         await sites.repository.keyrings.replace_index_key(1)
         sites.write()

@@ -122,7 +122,9 @@ class SteadyMap:
         (record,) = kafka.produce(OFFSET_MAP_TOPIC, 0, self.encoder.take_record(), transaction=transaction)
         self.encoder.note_stored(record.offset)
         self.written += 1
-        self.positions = dict.fromkeys(self.partitions, CommittedPosition(10 * n + 10, bookmarks=(0, 11 * n + 10)))
+        self.positions = dict.fromkeys(
+            self.partitions, CommittedPosition(offset=10 * n + 10, bookmarks=(0, 11 * n + 10))
+        )
         return transaction
 
     def add(self, transactions):

@@ -135,7 +135,7 @@ class PrimaryAgreement:
         """An audit entry about the promotion, or about the last cancelled one if the fact is `PRIMARY_REOPENED`."""
         request = self.handover.request
         plan = self.handover.cancelled if request is None or fact is AuditFact.PRIMARY_REOPENED else request.id
-        return AuditEntry(fact, {"message": message, "timeline": self.timeline, **detail}, plan_hash=plan)
+        return AuditEntry(fact=fact, detail={"message": message, "timeline": self.timeline, **detail}, plan_hash=plan)
 
     def publish(self, entry: AuditEntry, type_: Literal["Normal", "Warning"] = "Normal") -> None:
         """Publish an audit entry as an Event."""

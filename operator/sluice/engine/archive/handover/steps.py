@@ -328,7 +328,7 @@ async def abandon_switchover(context: Context, archive: Archive) -> None:
     timeline = archive.status.timeline
     if shown is None or timeline is None or shown.stage not in (HandoverStage.REQUESTED, *SWITCHING):
         return
-    scan = ArchiveScan(context, [archive])
+    scan = ArchiveScan(context=context, resources=[archive])
     cluster = cluster_key(archive.spec.cluster_ref, archive.namespace)
     scan.cluster, scan.admin = await context.clusters.connect_for_cleanup(cluster)
     try:

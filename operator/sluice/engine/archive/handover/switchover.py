@@ -207,7 +207,12 @@ async def _read_primary(
     if point is not None:
         group_state = left_behind.add_exempt_groups(group_state, point, {log.topic_id for log in exempt_logs.values()})
     observation = closing.ClosingObservation(
-        watch.logs, watch.groups, unstable_partitions, pending_groups, is_archived, denies_reads
+        logs=watch.logs,
+        groups=watch.groups,
+        unstable=unstable_partitions,
+        pending_groups=pending_groups,
+        is_archived=is_archived,
+        denies_reads=denies_reads,
     )
     return _PrimaryReading(now, observation, group_state, commit)
 

@@ -147,7 +147,15 @@ async def _find_lost_volume(objects: ClusterObjects, view: NodesView, node: Node
     state = next(member.node for member in view.members if member.node.id == node.id)
     has_machine = await _has_fitting_machine(objects.kube, objects.cluster, node)
     strays = sum(entry.folders or 0 for entry in objects.cluster.status.stray_folders if entry.broker == node.id)
-    return StrandedNode(state, objects.cluster.name, node.namespace, node.volume_claim, where, has_machine, strays)
+    return StrandedNode(
+        node=state,
+        cluster=objects.cluster.name,
+        namespace=node.namespace,
+        claim=node.volume_claim,
+        where=where,
+        place=has_machine,
+        stray_folders=strays,
+    )
 
 
 async def _has_fitting_machine(kube: Kube, cluster: Cluster, node: Node) -> bool:

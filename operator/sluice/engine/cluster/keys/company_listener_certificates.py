@@ -37,7 +37,7 @@ from sluice.plan.times import format_time
 _PART: Final = "presented"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PresentedCertificates:
     """Certificates that brokers present instead of Sluice's own.
 
@@ -75,7 +75,7 @@ def presented_before_reload(cluster: Cluster) -> PresentedCertificates:
     )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _CheckedListener:
     """A listener's ``current`` certificate, the accepted offer (``taken``), and the defect to ``report``."""
 
@@ -154,7 +154,12 @@ class ListenerCertificates:
         }
         lives = self._list_lives(checked, chains)
         return PresentedCertificates(
-            pairs, frozenset(postponed), lives, problems, notes, min(switch_times, default=None)
+            pairs=pairs,
+            postponed=frozenset(postponed),
+            lives=lives,
+            problems=problems,
+            notes=notes,
+            switch_at=min(switch_times, default=None),
         )
 
     def _find_stopped_brokers(
@@ -219,7 +224,7 @@ class ListenerCertificates:
         """Read the certificate that a listener's source offers, and decide whether it may replace the current one."""
         hosts = self._hosts(listener, asked, where)
         current = self._read_stored_chains([listener]).get(listener)
-        checked = _CheckedListener(listener, asked, hosts, current)
+        checked = _CheckedListener(name=listener, asked=asked, hosts=hosts, current=current)
         if not hosts.brokers or (where.incomplete and checked.current is None):
             return checked  # the names aren't known yet, which is reported as a missing address
         needed = hosts.all

@@ -369,5 +369,8 @@ def _record(subject: Subject, rotation: Rotation) -> AuditEntry:
     if rotation.by:
         detail["by"] = rotation.by
     return AuditEntry(
-        AuditFact.KEYS_ROTATED, detail, distinct=f"{subject.value} {rotation.number}", at=format_time(rotation.at)
+        fact=AuditFact.KEYS_ROTATED,
+        detail=detail,
+        distinct=f"{subject.value} {rotation.number}",
+        at=format_time(rotation.at),
     )

@@ -100,7 +100,7 @@ _STILL_HAS_RECORDS: Final = (
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _MovePass:
     """The state of a cluster in a reconciliation in which Kafka responds and replicas may have to move."""
 
@@ -171,7 +171,7 @@ class ReplicaMover:
         Planning is costly, so it is skipped unless a broker is being drained, filled, balanced or replaced, or
         replication throttles (``kafka.rates``) are still set.
         """
-        progress = ReplicaProgress(observed.transfers, drains=observed.drains.statuses)
+        progress = ReplicaProgress(transfers=observed.transfers, drains=observed.drains.statuses)
         if kafka.snapshot is None or not kafka.answers:
             self.clear_metrics(cluster.key)
             return progress
@@ -183,9 +183,17 @@ class ReplicaMover:
             if not unfinished_brokers and not kafka.rates:
                 self.clear_metrics(cluster.key)
                 cordons = await self._cordons.sync(objects, observed, kafka, admin, drains.accepted)
-                return add_drains(ReplicaProgress(observed.transfers), observed, drains, cordons)
+                return add_drains(ReplicaProgress(transfers=observed.transfers), observed, drains, cordons)
 
-            current = _MovePass(cluster, objects, observed, kafka, kafka.snapshot, decided, drains)
+            current = _MovePass(
+                cluster=cluster,
+                objects=objects,
+                observed=observed,
+                kafka=kafka,
+                snapshot=kafka.snapshot,
+                decided=decided,
+                drains=drains,
+            )
             started = await self._start_moves(current)
             await self._follow_up(current, started)
             progress = _describe_moves(current, started)
@@ -443,7 +451,13 @@ def _remaining_transfers(
     can_begin_more = step.moves.left and placed.calm
     moving = bool(is_changing or can_begin_more)
     problems = [step.problem] if step.problem is not None else []
-    return ReplicaProgress(remaining, step.waits, moving, problems, short=find_lasting_shortage(step, placed.brokers))
+    return ReplicaProgress(
+        transfers=remaining,
+        waits=step.waits,
+        moving=moving,
+        problems=problems,
+        short=find_lasting_shortage(step, placed.brokers),
+    )
 
 
 def read_placements(objects: ClusterObjects) -> dict[int, Placements]:

@@ -56,7 +56,7 @@ class RebalanceTurn:
         return progress if self.waits is None else replace(progress, moving=True, waits=[*progress.waits, self.waits])
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _Run:
     """A running rebalance. Its measurement doesn't change, because it could follow a changing load for ever."""
 
@@ -92,7 +92,9 @@ class RebalanceRuns:
         run = self._runs.get(cluster.key)
         if run is None or run.token != token:
             request = parse_rebalance_request(token)
-            run = self._runs[cluster.key] = _Run(token, request, self._context.clock(), request.find_unmatched(topics))
+            run = self._runs[cluster.key] = _Run(
+                token=token, request=request, asked_at=self._context.clock(), unmatched=request.find_unmatched(topics)
+            )
             if run.unmatched:
                 message = (
                     f"{rebalance_messages.describe_unmatched(run.unmatched)}. If that is a mistake, correct the "

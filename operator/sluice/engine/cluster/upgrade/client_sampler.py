@@ -126,7 +126,7 @@ class ClientSampler:
                 at = self._context.clock().timestamp()
             return await _wait_at_most(_READ_SECONDS, _sample_offsets(snapshot, series.offsets, at))
         except KafkaError as error:
-            return ClientSample(at, error=error.message)
+            return ClientSample(at=at, error=error.message)
 
 
 async def _wait_at_most[T](seconds: float, requests: Awaitable[T]) -> T:
@@ -164,7 +164,7 @@ async def _choose_groups(admin: KafkaAdmin) -> list[str]:
 async def _sample_offsets(snapshot: KafkaSnapshot, watched: Collection[WatchedOffset], at: float) -> ClientSample:
     """Read the ``watched`` offsets, and the end offsets of all their partitions."""
     if not watched:
-        return ClientSample(at)
+        return ClientSample(at=at)
     admin = snapshot.admin
     topics = await snapshot.topics()
     places = sorted({offset.place for offset in watched})
@@ -186,4 +186,4 @@ async def _sample_offsets(snapshot: KafkaSnapshot, watched: Collection[WatchedOf
         for place in led
     }
     coordinators = await admin.each_coordinator(list(commits.found))
-    return ClientSample(at, offsets=offsets, leaders=leaders, coordinators=coordinators.found)
+    return ClientSample(at=at, offsets=offsets, leaders=leaders, coordinators=coordinators.found)

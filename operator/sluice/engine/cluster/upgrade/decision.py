@@ -120,7 +120,7 @@ async def decide_upgrade_step(
         sampler.drop_samples(cluster.key)
     if isinstance(step, RecordUpgrade):
         view = replace(view, upgrade=step.status)
-    return NodeDecision(step, view, cold)
+    return NodeDecision(step=step, view=view, cold=cold)
 
 
 async def _find_awaited_leaders(cluster: Cluster, view: NodesView, kafka: KafkaView, policy: Upgrade) -> set[int]:
@@ -181,7 +181,7 @@ def list_restart_vetoes(observed: ObservedCluster, kafka: KafkaView, cold: Mappi
     return vetoes
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _UpgradeRevisions:
     """The revisions of a cluster's nodes, by node id.
 
@@ -249,14 +249,16 @@ def view_revisions(
             to_build = RevisionAssignment.ROLL_BACK
         bodies[node.id] = _build(objects, to_build, targets[node.id], present[node.id], previous.get(node.id), now)
 
-    upgrade = _UpgradeRevisions(record, target, targets, present, previous, assigned)
+    upgrade = _UpgradeRevisions(
+        record=record, target=target, targets=targets, present=present, previous=previous, assigned=assigned
+    )
     members = []
     for node, state in zip(nodes, node_states(objects, nodes, bodies, ends, now), strict=True):
         if state.restarting and node.id in bodies:
             bodies[node.id] = revision.mark_restarting(bodies[node.id])
         member = _observe_pod(objects, replace(state, leaving=node.id in leaving))
         members.append(_add_revisions(objects, node, member, bodies.get(node.id), upgrade))
-    return NodesView(bodies, members, record, target)
+    return NodesView(bodies=bodies, members=members, upgrade=record, target=target)
 
 
 def _find_staged_stateful_sets(

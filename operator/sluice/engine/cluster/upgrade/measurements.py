@@ -41,7 +41,7 @@ _REMEMBERED: Final = 120
 """The number of latest scrapes that count: about ten minutes, so that a long soak doesn't hide a late decline."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class _Watch:
     """Measurements of a cluster since all of its upgraded nodes are ready."""
 
@@ -100,7 +100,7 @@ class UpgradeWatches:
         """Scrape nodes and query Prometheus if that is due; return the loads and results ``since`` the soak began."""
         watch = self._watches.get(cluster.key)
         if watch is None or watch.since != since:
-            watch = self._watches[cluster.key] = _Watch(since)
+            watch = self._watches[cluster.key] = _Watch(since=since)
         questions = self._questions(cluster, nodes, upgraded, analysis.prometheus)
         due: list[Awaitable[None]] = []
         if analysis.load.enabled and self._is_due(watch.read_at, _READ_AGAIN):

@@ -257,6 +257,14 @@ async def kafka_state(
             if move or replicas != isr or len(replicas) <= min_isr or not replicas <= serving:
                 staying = replicas.difference(move.removing) if move else replicas
                 adding = as_set(move.adding if move else ())
-                state = PartitionState(place, replicas, isr, min_isr, staying, adding, leader=partition.leader)
+                state = PartitionState(
+                    name=place,
+                    replicas=replicas,
+                    isr=isr,
+                    min_isr=min_isr,
+                    staying=staying,
+                    adding=adding,
+                    leader=partition.leader,
+                )
                 partitions.append(state)
     return KafkaState(serving, quorum, partitions)

@@ -142,7 +142,17 @@ def _describe_batch(plan: ReplayPlan, part: PartitionRange, first_topic: str, da
     to_ms = milliseconds_or_none(part.to_time or plan.to_time)
     gaps = (plan.gaps or {}).get(str(part.partition), "")
     topic = part.topic or first_topic
-    return DryRunBatch(topic, part.partition, data, from_ms, to_ms, hits, part.start, part.end, gaps)
+    return DryRunBatch(
+        topic=topic,
+        partition=part.partition,
+        data=data,
+        from_ms=from_ms,
+        to_ms=to_ms,
+        met=hits,
+        start=part.start,
+        end=part.end,
+        gaps=gaps,
+    )
 
 
 def _shorten(sample: MigrationSample) -> MigratedRecord:

@@ -237,7 +237,7 @@ def _refuse_entry(context: Context, entry: LedgerEntry, planned: PlanResult) -> 
         state=LedgerState.COMPLETED,
         uid="",
         at=conditions.format_time(context.clock()),
-        counts=Counts(planned.records),
+        counts=Counts(records=planned.records),
         refusal=why,
         plan=planned.left or entry.plan,
     )

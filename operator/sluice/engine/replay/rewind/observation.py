@@ -99,4 +99,12 @@ async def _observe(
         )
         for place in chosen
     }
-    return RewindInput(group, members, found.positions, topics, bounds, snapshot, metadata=found.metadata)
+    return RewindInput(
+        group=group,
+        members=members,
+        positions=found.positions,
+        topics=topics,
+        bounds=bounds,
+        snapshot=snapshot,
+        metadata=found.metadata,
+    )

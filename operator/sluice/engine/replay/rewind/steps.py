@@ -81,7 +81,7 @@ from sluice.plan.warning_codes import ReplayWarning
 _PLANNED: Final = (ReplayPhase.PLANNED, ReplayPhase.AWAITING_APPROVAL)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RewindMove:
     """An offset commit that is due, for a Rewind or its undo: its plan fits the group as just ``observed``."""
 
@@ -93,7 +93,7 @@ class RewindMove:
     observed: RewindInput
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _ObservedRewind:
     """A Rewind that hasn't moved its group yet: its latest ledger entry, and the group as it is now.
 
@@ -245,7 +245,12 @@ def _take_snapshot(move: RewindMove) -> Snapshot:
     kept = {place: offset for place, offset in observed.positions.items() if place.topic in ids}
     metadata = carry_metadata(observed.metadata, observed.positions, kept)
     return Snapshot(
-        move.plan.snapshot, move.plan.group, format_time(move.context.clock()), ids, kept, metadata=metadata
+        name=move.plan.snapshot,
+        group=move.plan.group,
+        taken_at=format_time(move.context.clock()),
+        topic_ids=ids,
+        positions=kept,
+        metadata=metadata,
     )
 
 
@@ -352,7 +357,9 @@ class RewindSteps:
             return report_rewind_refused(
                 job, why + ("" if observed.positions else describe_mistaken_name(self._context, job))
             )
-        return await self._plan_or_wait(job, _ObservedRewind(admin, ledger, entry, found, observed))
+        return await self._plan_or_wait(
+            job, _ObservedRewind(admin=admin, ledger=ledger, entry=entry, found=found, observed=observed)
+        )
 
     async def _plan_or_wait(self, job: ReplayJob, state: _ObservedRewind) -> RewindMove | ReplayReport:
         """Wait until a Rewind may be planned, and then continue with its final plan. Until then, return a report.
@@ -394,7 +401,14 @@ class RewindSteps:
             return report_rewind_planned(job, plan, self._context.clock())
         entry = self._build_entry(job, RewindState.PLANNED, plan)
         await state.ledger.write(entry)
-        return RewindMove(self._context, state.admin, state.ledger, entry, plan, state.observed)
+        return RewindMove(
+            context=self._context,
+            admin=state.admin,
+            ledger=state.ledger,
+            entry=entry,
+            plan=plan,
+            observed=state.observed,
+        )
 
     async def _settle_final_plan(
         self, job: ReplayJob, state: _ObservedRewind, active_clients: ActiveClients | None
@@ -419,7 +433,14 @@ class RewindSteps:
 
         is_reported = job.status.phase in _PLANNED
         if state.entry is not None and stored_plan is not None and is_reported:
-            return RewindMove(self._context, state.admin, state.ledger, state.entry, plan, state.observed)
+            return RewindMove(
+                context=self._context,
+                admin=state.admin,
+                ledger=state.ledger,
+                entry=state.entry,
+                plan=plan,
+                observed=state.observed,
+            )
         await state.ledger.write(self._build_entry(job, RewindState.PLANNED, plan))
         return report_rewind_planned(job, plan, self._context.clock())
 
@@ -541,7 +562,7 @@ class RewindSteps:
             plan = new_group_offsets.plan_undo(done, replace(observed, snapshot=saved), self._context.clock())
             entry = self._build_entry(job, RewindState.UNDOING, plan)
             await ledger.write(entry)
-        return RewindMove(self._context, admin, ledger, entry, plan, observed)
+        return RewindMove(context=self._context, admin=admin, ledger=ledger, entry=entry, plan=plan, observed=observed)
 
     async def _keep_waiting(self, job: ReplayJob, admin: KafkaAdmin) -> ReplayReport | None:
         """Keep waiting for the group to be empty, without reading the ledger; None if there is other work."""
@@ -557,7 +578,9 @@ class RewindSteps:
 
     def _build_entry(self, job: ReplayJob, state: RewindState, plan: RewindPlan | None) -> RewindEntry:
         now = format_time(self._context.clock())
-        return RewindEntry(ledger_key_of(job), state, job.uid, plan, now, hash_rewind(job.spec.rewind))
+        return RewindEntry(
+            key=ledger_key_of(job), state=state, uid=job.uid, plan=plan, at=now, spec_hash=hash_rewind(job.spec.rewind)
+        )
 
 
 def _find_current_move(job: ReplayJob, state: _ObservedRewind) -> RewindPlan | None:

@@ -108,7 +108,7 @@ def _has_taint(machine: Body, key: str) -> bool:
     return any(taint["key"] == key for taint in spec_of(machine).get("taints") or ())
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class StrandedNode:
     """A Kafka node whose local volume is on a lost machine, so that its pod can't be scheduled.
 

@@ -60,7 +60,7 @@ class FullDisk:
     free: int
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class TerminationMessage:
     """The disk fault or fatal error in a container's termination message. ``text``: its first line, unless JSON."""
 
@@ -132,8 +132,10 @@ def _read(message: str) -> TerminationMessage:
     values = _read_disk_values(message)
     match = _DISK.search(message)
     if match is None or match[1] not in set(DiskTrouble):
-        return TerminationMessage(first_line, error=error, retries_disk=values.get("retry") is True)
-    return TerminationMessage(first_line, DiskTrouble(match[1]), match[2], error, _find_full_disk(values))
+        return TerminationMessage(text=first_line, error=error, retries_disk=values.get("retry") is True)
+    return TerminationMessage(
+        text=first_line, disk=DiskTrouble(match[1]), detail=match[2], error=error, full_disk=_find_full_disk(values)
+    )
 
 
 def _read_disk_values(message: str) -> Mapping[str, object]:

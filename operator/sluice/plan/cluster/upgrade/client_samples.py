@@ -40,7 +40,7 @@ class WatchedOffset(NamedTuple):
         return ("group", self.group) if self.group else ("topic", self.place.topic)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ClientSample:
     """The nodes' counters and the watched offsets at one moment. Anything that couldn't be read is left out.
 

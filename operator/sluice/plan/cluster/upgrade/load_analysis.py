@@ -25,7 +25,7 @@ ABOUT_AS_BUSY: Final = 0.05
 """Share of time by which a node beyond an absolute limit may exceed the nodes without the upgrade, and still pass."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class LoadCounters:
     """Counters of a node's process at one moment. All times are in seconds.
 

@@ -12,7 +12,7 @@ from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class ObservedUpgrade:
     """The inputs for deciding the next step of an upgrade.
 

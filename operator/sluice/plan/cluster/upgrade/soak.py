@@ -11,7 +11,7 @@ from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState, find
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class UpgradeNode:
     """The observed state of one node in an upgrade.
 

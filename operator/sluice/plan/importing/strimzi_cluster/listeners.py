@@ -39,7 +39,7 @@ _CLAIMS_ADDRESS: Final = re.compile(
 """Keys of annotations with which a Service asks for a specific DNS name, IP address or load balancer."""
 
 
-@dataclass
+@dataclass(kw_only=True)
 class ConvertedListeners:
     """The listeners of the new cluster, and the parts of the old cluster that their clients rely on."""
 

@@ -24,7 +24,7 @@ _SHORTEST_GRACE_SECONDS: Final = 45
 _SIZE_FOR_EPHEMERAL: Final = "10Gi"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class _OldPool:
     """Nodes of the old cluster that are alike. ``shared`` has the settings that apply where ``own`` has none."""
 
@@ -81,17 +81,34 @@ def _list_old_pools(spec: StrimziFields, pools: Sequence[StrimziFields], report:
         if replicas := _count_replicas(pool_spec):
             name = pool.inside("metadata").require_text("name")
             found.append(
-                _OldPool(name, [str(role) for role in pool_spec.take_list("roles")], replicas, pool_spec, kafka)
+                _OldPool(
+                    name=name,
+                    roles=[str(role) for role in pool_spec.take_list("roles")],
+                    replicas=replicas,
+                    own=pool_spec,
+                    shared=kafka,
+                )
             )
         else:
             for name in pool_spec.list_names():
                 report.add(FieldOutcome.HARMLESS, pool_spec, name, "the pool has no nodes")
     if not pools and kafka.has("replicas"):
-        found.append(_OldPool("brokers", [_BROKER], _count_replicas(kafka), kafka, kafka))
+        found.append(
+            _OldPool(name="brokers", roles=[_BROKER], replicas=_count_replicas(kafka), own=kafka, shared=kafka)
+        )
     if not any(_CONTROLLER in pool.roles for pool in found) and spec.has("zookeeper"):
         zookeeper = spec.inside("zookeeper")
         replicas = _count_replicas(zookeeper)
-        found.append(_OldPool("controllers", [_CONTROLLER], replicas, zookeeper, zookeeper, "zookeeperContainer"))
+        found.append(
+            _OldPool(
+                name="controllers",
+                roles=[_CONTROLLER],
+                replicas=replicas,
+                own=zookeeper,
+                shared=zookeeper,
+                container="zookeeperContainer",
+            )
+        )
         report.conversion.notes.append(f"{spec.owner}: a pool of controllers takes the place of ZooKeeper")
     for role in (_BROKER, _CONTROLLER):
         if not any(role in pool.roles for pool in found):

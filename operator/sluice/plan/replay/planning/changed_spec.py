@@ -50,7 +50,7 @@ _IN_ORDER: Final = (
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class AlreadyCopied(PlanResult):
     """The result of planning if earlier specs of the ReplayJob have copied the whole range already.
 
@@ -298,7 +298,7 @@ def _build_already_copied(own: ReplayHashes, plan: ReplayPlan, runs: Sequence[Ea
     done = f"an earlier spec of this ReplayJob copied the whole range {_find_latest(runs).when}"
     left_out, records = _describe_left_out(own, runs), sum(run.counts.records for run in runs if run.done)
     why = f"{done}, and {left_out}" if left_out else f"{done}, so nothing was copied again"
-    return AlreadyCopied(None, f"{why}. {_WHOLE}", left=plan, records=records, incomplete=bool(left_out))
+    return AlreadyCopied(plan=None, refusal=f"{why}. {_WHOLE}", left=plan, records=records, incomplete=bool(left_out))
 
 
 def _find_latest(runs: Sequence[EarlierReplay]) -> EarlierReplay:

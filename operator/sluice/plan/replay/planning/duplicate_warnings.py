@@ -30,7 +30,7 @@ _AGAIN: Final = ": this replay copies them again"
 _BUT_PRESENT: Final = ", except those that spec.skipPresent finds there"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SharedOffsets:
     """The part of a plan that another replay has copied to the same ``target``, or will copy.
 
@@ -106,7 +106,16 @@ class RepeatFinder:
             return None
         target = self._shared_targets(other) or describe_targets(self._spec)
         has_filter = other_spec is not None and _has_filter(other_spec)
-        return SharedOffsets(other.name, target, other.when, copied, left, other.known, has_left_out, has_filter)
+        return SharedOffsets(
+            job=other.name,
+            target=target,
+            when=other.when,
+            copied=copied,
+            left=left,
+            is_known=other.known,
+            has_left_out=has_left_out,
+            has_filter=has_filter,
+        )
 
     def _count_shared(self, spans: Iterable[CopiedRange], gaps: RangesByPartition, handled: RangesByPartition) -> int:
         """The number of the plan's offsets in another replay's ``spans``, without the gaps of both.

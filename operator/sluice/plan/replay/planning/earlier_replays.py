@@ -131,7 +131,7 @@ def list_origins(plan: ReplayPlan, group_topics: Iterable[str]) -> frozenset[str
     return frozenset((*group_topics, *(route.origin for route in plan.destinations or ())))
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class EarlierReplay:
     """Another replay from the ledger, with its plan and its progress.
 

@@ -29,7 +29,7 @@ _EXPRESSION_SECONDS: Final = 7e-5
 """Time to evaluate a CEL expression for a record."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SampledBatch:
     """A sampled batch: the offsets that it spans, its records, and how many of these would be copied or are invalid.
 

@@ -36,7 +36,7 @@ def find_changes(target: SchemaText, source: SchemaText, cel: str | None) -> Mig
 
 
 def _refuse(reason: str) -> MigrationChanges:
-    return MigrationChanges([SchemaDifference(ChangeVerdict.BREAKING, "", reason)])
+    return MigrationChanges([SchemaDifference(verdict=ChangeVerdict.BREAKING, field="", reason=reason)])
 
 
 def sort_differences(differences: Sequence[SchemaDifference]) -> list[SchemaDifference]:

@@ -57,7 +57,7 @@ class OpenTransaction:
     known: TransactionDescription | None = None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SourcePartition:
     """The observed offsets of a source partition.
 
@@ -121,7 +121,7 @@ class Incarnation:
         return max((last for _, last in self.times.values()), default=-1)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class SourceInArchive:
     """A source topic as an archive has it.
 
@@ -144,7 +144,7 @@ class SourceInArchive:
     stranded: Sequence[Gap] = ()
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PlanInput:
     """The observed state of one source topic and its targets, from which a replay is planned."""
 

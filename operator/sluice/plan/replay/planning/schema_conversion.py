@@ -113,7 +113,16 @@ def _build_mapping(
     key: bool = False,
 ) -> VersionMapping:
     to_id, to_guid = (new.id, new.guid) if new else (None, None)
-    return VersionMapping(old.number or place + 1, by.value, old.id, old.guid, to_id, to_guid, key, cel)
+    return VersionMapping(
+        version=old.number or place + 1,
+        by=by.value,
+        from_id=old.id,
+        from_guid=old.guid,
+        to_id=to_id,
+        to_guid=to_guid,
+        key=key,
+        cel=cel,
+    )
 
 
 def find_migrated_versions(migration: Migration, versions: Sequence[SchemaVersion]) -> list[SchemaVersion]:
@@ -343,11 +352,13 @@ def warn_of_dropped_fields(version: str, dropped: Sequence[str], defaulted: Sequ
 def _compare(reader: SchemaText, writer: SchemaText) -> SchemaDifference | None:
     """The gravest difference for a reader of ``writer``'s values, or None."""
     if reader.format != writer.format:
-        return SchemaDifference(ChangeVerdict.BREAKING, "", f"it is {writer.format}, not {reader.format}")
+        return SchemaDifference(
+            verdict=ChangeVerdict.BREAKING, field="", reason=f"it is {writer.format}, not {reader.format}"
+        )
     try:
         differences = compile_schema(reader).compare(compile_schema(writer))
     except ValueError as error:
-        return SchemaDifference(ChangeVerdict.BREAKING, "", f"it is invalid: {error}")
+        return SchemaDifference(verdict=ChangeVerdict.BREAKING, field="", reason=f"it is invalid: {error}")
     return min(differences, key=lambda difference: list(ChangeVerdict).index(difference.verdict), default=None)
 
 

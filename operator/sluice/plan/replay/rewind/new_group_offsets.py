@@ -62,7 +62,7 @@ class TargetOffset:
 Targets = Mapping[TopicPartition, TargetOffset]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RewindInput:
     """The observed group and topics for a Rewind's plan.
 
@@ -99,7 +99,7 @@ class PositionMove:
         return 0 if self.before is None else self.after - self.before
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class RewindPlan:
     """A Rewind's frozen plan. It also lists offsets that stay, so that a later change of them is detected."""
 
@@ -433,16 +433,16 @@ def plan_rewind(rewind: Rewind, job: str, observed: RewindInput, now: datetime) 
     ids = _ids(observed.topics, (move.place for move in moves))
     skipped = sum(notes.skipped.values())
     plan = RewindPlan(
-        rewind.group,
-        now,
-        "",
-        tuple(moves),
-        ids,
-        tuple(sort_by_weight(warnings)),
-        skipped,
-        _choose_metadata(moves, observed),
-        observed.targets,
-        observed.targets_planned_at,
+        group=rewind.group,
+        planned_at=now,
+        snapshot="",
+        moves=tuple(moves),
+        topic_ids=ids,
+        warnings=tuple(sort_by_weight(warnings)),
+        skipped=skipped,
+        metadata=_choose_metadata(moves, observed),
+        targets=observed.targets,
+        targets_planned_at=observed.targets_planned_at,
     )
     return RewindPlanResult(replace(plan, snapshot=rewind_snapshot_name(job, plan)))
 

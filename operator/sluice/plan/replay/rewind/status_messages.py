@@ -92,10 +92,10 @@ def report_busy_group(
     undoes = job.status.phase in UNDOABLE
     is_known = any(condition.reason == Reason.GROUP_ACTIVE.value for condition in job.status.conditions)
     return ReplayReport(
-        ReplayStanding.TO_BE_UNDONE if undoes else ReplayStanding.IN_PROGRESS,
-        Reason.GROUP_ACTIVE,
-        clients.describe(f"{waits}. {advice}" if advice else waits),
-        None if undoes else ReplayPhase.PENDING,
+        standing=ReplayStanding.TO_BE_UNDONE if undoes else ReplayStanding.IN_PROGRESS,
+        reason=Reason.GROUP_ACTIVE,
+        message=clients.describe(f"{waits}. {advice}" if advice else waits),
+        phase=None if undoes else ReplayPhase.PENDING,
         fields={"start_time": rewind_start_time(job, now)},
         event=None if is_known else "Normal",
         requeue_after=BUSY_SECONDS,
@@ -155,7 +155,9 @@ def _format_undo(job: ReplayJob) -> str:
 def _refuse_undo(job: ReplayJob, why: str) -> ReplayReport:
     message = f"the Rewind completed, but couldn't be undone: {why}"
     control = job.status.control.model_copy(update={"wanted": Wanted.RUN}) if job.status.control else None
-    report = ReplayReport(ReplayStanding.COMPLETE, Reason.COMPLETED, message, fields={"control": control})
+    report = ReplayReport(
+        standing=ReplayStanding.COMPLETE, reason=Reason.COMPLETED, message=message, fields={"control": control}
+    )
     return replace(report, event="Warning", event_reason=Reason.REFUSED)
 
 

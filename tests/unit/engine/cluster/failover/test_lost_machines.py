@@ -83,20 +83,35 @@ async def recover(
     **pool: str,
 ) -> list[Problem]:
     cluster = make_cluster(nodePools=[POOL | {"replicas": 3, **pool}], failover={"lostVolume": policy}, status=status)
-    nodes = [Node("demo", "ns", cluster.spec.node_pools[0], number) for number in range(3)]
+    nodes = [Node(cluster="demo", namespace="ns", pool=cluster.spec.node_pools[0], id=number) for number in range(3)]
     objects = ClusterObjects(world.context.kube, cluster)
     for number in range(3):
         claim = _make_body("PersistentVolumeClaim", f"data-demo-n-{number}")
         for body in (pods[number], claim | {"spec": {"volumeName": f"disk-of-{number}"}}):
             objects._remember(_store(world, body))
-    identity = ClusterIdentity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
+    identity = ClusterIdentity(
+        cluster_id="c",
+        pools={},
+        directories={},
+        initial_controllers="",
+        format_version="4.4.0",
+        version="4.4.0",
+        bootstrapped=True,
+    )
     states = node_states(objects, nodes, {}, {}, NOW)
-    desired = DesiredNodes(nodes, {}, Addresses({}, {}, {}))
+    desired = DesiredNodes(nodes=nodes, stateful_sets={}, addresses=Addresses(advertised={}, bootstrap={}, hosts={}))
     if is_removed:
         leftover = [LeftoverNode(node.id, node.name, node.pool.name) for node in nodes]
-        desired = DesiredNodes([], {}, desired.addresses, frozenset(range(3)), leftover)
-    seen = ObservedCluster(identity, "4.4.0", desired, NodesView({}, [UpgradeNode(state) for state in states]))
-    kafka = KafkaView(identity, description=await (await world.admin()).describe_cluster())
+        desired = DesiredNodes(
+            nodes=[], stateful_sets={}, addresses=desired.addresses, leaving=frozenset(range(3)), leftover=leftover
+        )
+    seen = ObservedCluster(
+        identity=identity,
+        version="4.4.0",
+        desired=desired,
+        view=NodesView(bodies={}, members=[UpgradeNode(node=state) for state in states]),
+    )
+    kafka = KafkaView(identity=identity, description=await (await world.admin()).describe_cluster())
     return await recover_lost_nodes(world.context, cluster, objects, seen, kafka)
 
 

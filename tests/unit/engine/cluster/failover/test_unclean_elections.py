@@ -39,7 +39,13 @@ class LeaderlessPartition:
         self.topic_id = "id"
 
     async def describe_candidates(self, _: TopicPartition) -> LeaderCandidates:
-        return LeaderCandidates(self.topic_id, self.leader, self.epoch + (self.leader is not None), (1, 2), (2,))
+        return LeaderCandidates(
+            topic_id=self.topic_id,
+            leader=self.leader,
+            leader_epoch=self.epoch + (self.leader is not None),
+            replicas=(1, 2),
+            isr=(2,),
+        )
 
     async def elect_unclean(self, _: TopicPartition) -> None:
         self.elections += 1
@@ -71,7 +77,9 @@ def brokers(monkeypatch: pytest.MonkeyPatch) -> LeaderlessPartition:
 async def elect(world: World, brokers: Any, *entries: dict[str, Any]) -> UncleanElectionsView:
     """Run the step with these confirmations in the spec, and write its records to the status."""
     world.merge(DEMO, {"spec": {"failover": {"uncleanElection": list(entries)}}})
-    description = ClusterDescription("c", 1, (Broker(1, "h", 1), Broker(2, "h", 2, fenced=True)))
+    description = ClusterDescription(
+        cluster_id="c", controller_id=1, brokers=(Broker(1, "h", 1), Broker(2, "h", 2, fenced=True))
+    )
     found = await run_unclean_elections(world.context, world.resource(DEMO), brokers, description)
     world.merge(DEMO, {"status": {"uncleanElections": [one.manifest() for one in found.records]}})
     return found

@@ -11,7 +11,7 @@ from sluice.observability.http_pages import FetchError
 from sluice.plan.cluster.upgrade.load_analysis import LoadCounters
 
 POOL = NodePool(name="nodes", roles=[Role.BROKER, Role.CONTROLLER], replicas=3, storage=Storage(size="1Gi"))
-NODES = [Node("demo", "ns", POOL, number) for number in range(3)]
+NODES = [Node(cluster="demo", namespace="ns", pool=POOL, id=number) for number in range(3)]
 
 
 class NodePages:
@@ -31,4 +31,6 @@ class NodePages:
         if number in self.away:
             raise FetchError("no answer within 3 s")
         at = clock().timestamp()
-        return LoadCounters(at, self.started[number], at / 2 if number == 1 else at, 0, 0)
+        return LoadCounters(
+            at=at, started=self.started[number], idle=at / 2 if number == 1 else at, collecting=0, offline=0
+        )

@@ -61,9 +61,11 @@ async def finalise(world: World, phase: UpgradePhase | None = None, *, changes: 
     cluster, latest = world.resource(DEMO), None
     if phase is not None:
         latest = UpgradeStatus(phase=phase, target="t", what="its configuration", started_at="2026-11-24T00:00:00Z")
-    node = NodeState(0, "demo-n-0", controller=True, broker=True, health=NodeHealth.READY)
-    at_rest = NodesView({}, [UpgradeNode(node, why_target=changes)], latest, "t").at_rest
-    objects, kafka = await load_objects(world, cluster), KafkaView(read_identity(world))
+    node = NodeState(id=0, name="demo-n-0", controller=True, broker=True, health=NodeHealth.READY)
+    at_rest = NodesView(
+        bodies={}, members=[UpgradeNode(node=node, why_target=changes)], upgrade=latest, target="t"
+    ).at_rest
+    objects, kafka = await load_objects(world, cluster), KafkaView(identity=read_identity(world))
     view = await finalise_features(world.context, cluster, objects, world.connect(), kafka, (), at_rest=at_rest)
     if view.features is not None:
         world.merge(DEMO, {"status": {"features": [one.manifest() for one in view.features]}})
@@ -180,7 +182,7 @@ async def test_levels_are_not_raised_while_a_node_is_away_and_the_older_version_
     """An upgrade completes without a replaced broker, which Kafka still has registered with its previous version."""
     await finalise(world)
     ask_to_finalise(world)
-    cluster, kafka = world.resource(DEMO), KafkaView(read_identity(world))
+    cluster, kafka = world.resource(DEMO), KafkaView(identity=read_identity(world))
     objects = await load_objects(world, cluster)
     view = await finalise_features(
         world.context, cluster, objects, world.connect(), kafka, (), at_rest=True, unready=["demo-b-104"]

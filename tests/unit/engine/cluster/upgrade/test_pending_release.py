@@ -98,4 +98,4 @@ async def test_controllers_are_removed_while_only_the_release_is_pending(world):
 
 async def may_remove_controllers(world, observed):
     objects = await load_objects(world, world.resource(DEMO))
-    return observe_departure(objects, observed.desired, KafkaView(observed.identity), observed.view).settled
+    return observe_departure(objects, observed.desired, KafkaView(identity=observed.identity), observed.view).settled

@@ -201,7 +201,7 @@ def test_a_node_that_runs_with_a_certificate_that_has_ended_is_cut_off_though_it
     cluster = demo()
     objects = ClusterObjects(cast(Any, None), cluster)
     pair = pki.issue_certificate(pki.make_authority("CA", NOW), names.NODE_PRINCIPAL, (), NOW)
-    [one] = [Node("demo", "here", pool, 0) for pool in cluster.spec.node_pools or ()]
+    [one] = [Node(cluster="demo", namespace="here", pool=pool, id=0) for pool in cluster.spec.node_pools or ()]
     keys = node_files.tls_secret(
         one, cert_pem=pair.cert_pem, key_pem=pair.key_pem, cluster_ca_pem="", clients_ca_pem="", owner={}
     )
@@ -217,7 +217,7 @@ def test_a_node_that_runs_with_a_certificate_that_has_ended_is_cut_off_though_it
 
 def back(id: int, ago: float) -> UpgradeNode:
     """A broker that became ready some seconds ago."""
-    state = NodeState(id, f"demo-{id}", controller=False, broker=True, health=NodeHealth.READY)
+    state = NodeState(id=id, name=f"demo-{id}", controller=False, broker=True, health=NodeHealth.READY)
     return UpgradeNode(node=state, ready_since=NOW - timedelta(seconds=ago))
 
 

@@ -127,7 +127,7 @@ class AdvisedUser:
             times = [text and datetime.fromisoformat(text) for text in texts]
             log = self.log[place.partition]
             copied += [(place.partition, offset) for offset in range(at.offset, end) if within(log[offset], *times)]
-            positions[place] = replace(at, offset=end, counts=Counts(end - p["start"]))
+            positions[place] = replace(at, offset=end, counts=Counts(records=end - p["start"]))
         return copied
 
     def _check_order(self, run):

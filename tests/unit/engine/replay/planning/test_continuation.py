@@ -96,7 +96,9 @@ async def test_what_the_first_of_three_left_out_is_told_by_the_third(world: Worl
     world.job.apply(uid="0", **SKIPS)
     await world.job.reconcile(2)
     for number in range(3):
-        world.traces.positions[TopicPartition("source", number)] = CommittedPosition(50, Counts(48, 480, invalid=2))
+        world.traces.positions[TopicPartition("source", number)] = CommittedPosition(
+            offset=50, counts=Counts(records=48, bytes=480, invalid=2)
+        )
     await delete(world)
     world.job.apply(uid="1", **FAILS)
     await world.job.reconcile(2)
@@ -253,7 +255,7 @@ async def test_what_a_lost_worker_copied_after_the_plan_was_made_is_not_copied_a
     world.job.apply(uid="1", **SKIPS)
     await world.job.reconcile()
     planned = world.job.status["plan"]["hash"]
-    world.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = CommittedPosition(80)
+    world.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = CommittedPosition(offset=80)
     await world.job.reconcile()
     assert world.job.phase == "Planned"
     assert world.job.status["plan"]["hash"] != planned
@@ -324,7 +326,9 @@ async def test_offsets_that_another_selection_has_filtered_may_still_be_missing(
     world.job.apply(uid="1", select={"keys": ["a"]})
     await world.job.reconcile(2)
     for number in range(3):
-        world.traces.positions[TopicPartition("source", number)] = CommittedPosition(100, Counts(10, filtered=90))
+        world.traces.positions[TopicPartition("source", number)] = CommittedPosition(
+            offset=100, counts=Counts(records=10, filtered=90)
+        )
     await world.job.reconcile()
     assert world.job.phase == "Completed"
     await delete(world)

@@ -87,7 +87,7 @@ async def test_whoever_is_applied_after_a_death_copies_nothing_twice(
     await world.job.reconcile(2)
     went_on = world.job.phase == "Running"
     if went_on:
-        world.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = CommittedPosition(80)
+        world.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = CommittedPosition(offset=80)
     else:
         assert world.job.phase == "Cancelled"
     await delete(world)

@@ -75,8 +75,8 @@ async def test_of_several_topics_each_goes_on_where_it_was(world: World) -> None
     world.job.apply(uid="0", **SHOP, **FAILS)
     await world.job.reconcile(2)
     positions = world.traces.positions
-    positions[TopicPartition("orders", 1)] = CommittedPosition(40)
-    positions[TopicPartition("payments", 2)] = CommittedPosition(90)
+    positions[TopicPartition("orders", 1)] = CommittedPosition(offset=40)
+    positions[TopicPartition("payments", 2)] = CommittedPosition(offset=90)
     await delete(world)
     world.job.apply(uid="1", **SHOP, **SKIPS)
     await world.job.reconcile(2)
@@ -111,10 +111,12 @@ async def test_start_positions_of_an_earlier_plan_are_moved_to_what_is_left(worl
 @pytest.mark.parametrize(("start", "producers"), [(60, {7}), (10, set())], ids=["behind them", "before them"])
 async def test_start_positions_say_who_has_written_before_and_never_go_back(world, start, producers) -> None:
     first, second, third = places = [TopicPartition("source", number) for number in range(3)]
-    world.traces.positions_of("run").update({first: CommittedPosition(0), second: CommittedPosition(80)})
-    world.kafka.commit("before", dict.fromkeys(places, Commit(60, Counts(60, 600).to_offset_metadata({7}))))
+    world.traces.positions_of("run").update({first: CommittedPosition(offset=0), second: CommittedPosition(offset=80)})
+    world.kafka.commit(
+        "before", dict.fromkeys(places, Commit(60, Counts(records=60, bytes=600).to_offset_metadata({7})))
+    )
     starts = {0: dict.fromkeys(places, start)}
     await group_positions.commit_starts(await world.admin(), lambda: None, "run", starts, ["before"])
     committed = {place: Position.committed(*at[:2]) for place, at in world.kafka.groups["run"].commits.items()}
-    begun = Position(start, Counts(), frozenset(producers))
-    assert committed == {first: begun, second: Position(80, Counts()), third: begun}
+    begun = Position(offset=start, counts=Counts(), producers=frozenset(producers))
+    assert committed == {first: begun, second: Position(offset=80, counts=Counts()), third: begun}

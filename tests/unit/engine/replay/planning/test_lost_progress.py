@@ -38,7 +38,7 @@ async def test_what_nobody_knows_any_more_is_not_begun_again(world: World, lost:
 async def test_a_position_that_was_set_back_before_the_range_is_not_gone_on_from(world: World) -> None:
     source = {"topic": "source", "range": {"from": {"offset": 50}}}
     before = await leave_failed_replay(world, 60, 100, 70, source=source)
-    world.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = CommittedPosition(0)
+    world.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = CommittedPosition(offset=0)
     world.job.apply(uid="1", source=source, **SKIPS)
     await world.job.reconcile()
     assert world.job.phase == "Refused"

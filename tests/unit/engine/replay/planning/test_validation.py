@@ -32,9 +32,9 @@ from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, s
 
 SAID = {"format": "JSONSchema", "definition": '{"type": "object"}'}
 WRONG = {"format": "JSONSchema", "definition": '{"type": "objekt"}'}
-SCHEMA = Schema("JSONSchema", '{"type": "object"}')
+SCHEMA = Schema(format="JSONSchema", definition='{"type": "object"}')
 AVRO = {"format": "Avro", "definition": '"long"', "framing": "Confluent", "schemaId": 7}
-READ_BY = Schema("Avro", '"long"', "Confluent", 7)
+READ_BY = Schema(format="Avro", definition='"long"', framing="Confluent", schema_id=7)
 
 
 async def test_workers_judge_by_what_the_topic_said_when_the_replay_was_planned(world: World) -> None:
@@ -112,7 +112,7 @@ async def test_avro_values_are_read_by_what_the_sources_topic_said_when_the_repl
 
 
 async def test_fields_of_what_the_target_holds_are_read_by_what_both_topics_said(world: World) -> None:
-    there = Schema("Avro", '"int"')
+    there = Schema(format="Avro", definition='"int"')
     put_topic(world, topicName="source", schema=AVRO)
     put_topic(world, schema={"format": "Avro", "definition": '"int"'})
     asked: dict[str, Any] = {"skipPresent": {"by": "Field", "field": "value.id"}}
@@ -157,7 +157,7 @@ def test_what_avro_values_cant_be_read_by_is_told() -> None:
 
     assert refusal(READ_BY) is None
     assert refusal(READ_BY, framing="Confluent") is None
-    assert "values without framing" in (refusal(Schema("Avro", '"long"'), framing="Confluent") or "")
+    assert "values without framing" in (refusal(Schema(format="Avro", definition='"long"'), framing="Confluent") or "")
     assert "the schema is invalid: it isn't JSON" in (refusal(replace(READ_BY, definition="{")) or "")
     known = spec(skipPresent={"by": "Field", "field": "value.id"})
     wrong = Schemas(read_by=READ_BY, read_there=replace(READ_BY, definition="{"))
@@ -178,7 +178,9 @@ async def test_invalid_records_are_counted_and_shown_some_of_each_partition(worl
     for number in range(3):
         some = tuple(invalid_sample(offset, "no") for offset in range(8))
         place = TopicPartition("source", number)
-        world.traces.positions[place] = CommittedPosition(100, Counts(92, 1000, invalid=8, samples=some))
+        world.traces.positions[place] = CommittedPosition(
+            offset=100, counts=Counts(records=92, bytes=1000, invalid=8, samples=some)
+        )
     await world.job.reconcile()
     progress = world.job.status["progress"]
     assert (world.job.phase, progress["invalid"]) == ("Completed", 24)
@@ -216,7 +218,7 @@ async def test_workers_may_write_to_the_dead_letter_topic_too_and_are_told_which
     await world.job.reconcile()
     assert world.job.status["plan"]["deadLetterTopicId"] == find_topic_id(world, "dead")
     job = world.resource(JOB)
-    routes = AccessRoutes([(worker_clusters(job)[0], AccessRoute(KafkaAccess(("k:1",)), own=True))])
+    routes = AccessRoutes([(worker_clusters(job)[0], AccessRoute(access=KafkaAccess(("k:1",)), own=True))])
     told = build_assignment(job, job.status.plan, routes, {"target": 5, "dead": 7}, [Schemas(SCHEMA)]).rules.values
     assert told == ValueRule(
         SCHEMA, "DeadLetter", False, DeadLetterTopic("dead", find_topic_id(world, "dead"), 7, "ns/job")

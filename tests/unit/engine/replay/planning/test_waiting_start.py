@@ -62,7 +62,9 @@ class RedrivingTeam:
     async def send(self, position, **counts):
         """Its worker comes so far, and then the ReplayJob is deleted."""
         run = run_name_of(self.world.context.index.resource(self._key))
-        self.world.traces.positions_of(run)[DLQ] = CommittedPosition(position, Counts(**{"records": 1, **counts}))
+        self.world.traces.positions_of(run)[DLQ] = CommittedPosition(
+            offset=position, counts=Counts(**{"records": 1, **counts})
+        )
         await self.world.job.reconcile(2)
         await delete(self.world)
 

@@ -29,7 +29,13 @@ AT_TWO = {"snapshotAt": {"time": "2026-01-01T15:00:00+01:00"}}
 
 def store_snapshot(world: World, offset: int = 40, topic_id: str = "", space: str = "ns") -> None:
     topic_id = topic_id or find_topic_id(world, "orders")
-    snapshot = Snapshot(NAME, GROUP, "2026-01-01T13:59:35Z", {"orders": topic_id}, {place(n): offset for n in range(3)})
+    snapshot = Snapshot(
+        name=NAME,
+        group=GROUP,
+        taken_at="2026-01-01T13:59:35Z",
+        topic_ids={"orders": topic_id},
+        positions={place(n): offset for n in range(3)},
+    )
     world.kafka.create_topic(group_snapshots.TOPIC, 1, {"cleanup.policy": "compact"})
     world.kafka.produce(group_snapshots.TOPIC, 0, (snapshot_key(space, NAME), serialize_snapshot(snapshot)))
 

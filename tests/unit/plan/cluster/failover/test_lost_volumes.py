@@ -24,13 +24,15 @@ WHERE = "worker-2, which no longer exists"
 
 
 def lost(*, controller: bool = True, place: bool = True) -> StrandedNode:
-    node = NodeState(2, "demo-n-2", controller=controller, broker=True, health=NodeHealth.STUCK)
-    return StrandedNode(node, "demo", "kafka", "data-demo-n-2", WHERE, place)
+    node = NodeState(id=2, name="demo-n-2", controller=controller, broker=True, health=NodeHealth.STUCK)
+    return StrandedNode(node=node, cluster="demo", namespace="kafka", claim="data-demo-n-2", where=WHERE, place=place)
 
 
 def partition(replicas: Collection[int], isr: Collection[int], least: int = 2) -> PartitionState:
     place = TopicPartition("orders", 0)
-    return PartitionState(place, frozenset(replicas), frozenset(isr), least, frozenset(replicas))
+    return PartitionState(
+        name=place, replicas=frozenset(replicas), isr=frozenset(isr), min_isr=least, staying=frozenset(replicas)
+    )
 
 
 def kafka(

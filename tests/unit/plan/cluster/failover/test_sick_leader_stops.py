@@ -32,7 +32,7 @@ def ago(minutes: float) -> datetime:
 
 
 def node(id_: int) -> NodeState:
-    return NodeState(id_, f"demo-{id_}", controller=id_ < 4, broker=True, health=NodeHealth.READY)
+    return NodeState(id=id_, name=f"demo-{id_}", controller=id_ < 4, broker=True, health=NodeHealth.READY)
 
 
 def ids(digits: str) -> frozenset[int]:
@@ -42,7 +42,15 @@ def ids(digits: str) -> frozenset[int]:
 def partition(replicas: str, isr: str, eligible: str | None = None, topic: str = "other") -> PartitionState:
     known = None if eligible is None else ids(eligible)
     name = TopicPartition(topic, 0)
-    return PartitionState(name, ids(replicas), ids(isr), 2, ids(replicas), eligible=known, leader=int(replicas[0]))
+    return PartitionState(
+        name=name,
+        replicas=ids(replicas),
+        isr=ids(isr),
+        min_isr=2,
+        staying=ids(replicas),
+        eligible=known,
+        leader=int(replicas[0]),
+    )
 
 
 def state(*partitions: PartitionState, serving: str = "1234", caught_up: str = "123") -> KafkaState:

@@ -23,10 +23,21 @@ def suspects(layout: Layout, serving: str = "123", starting: Collection[int] = (
     topics = []
     partitions = []
     for name, (replicas, isr) in layout.items():
-        described = PartitionDescription(0, int(replicas[0]), 1, tuple(map(int, replicas)), tuple(map(int, isr)))
+        described = PartitionDescription(
+            id=0, leader=int(replicas[0]), leader_epoch=1, replicas=tuple(map(int, replicas)), isr=tuple(map(int, isr))
+        )
         topics.append(TopicDescription(name=name, id=name, internal=False, partitions=(described,)))
         every, added = frozenset(described.replicas), frozenset(map(int, adding if name == "a" else ""))
-        partitions.append(PartitionState(TopicPartition(name, 0), every, frozenset(described.isr), 2, every, added))
+        partitions.append(
+            PartitionState(
+                name=TopicPartition(name, 0),
+                replicas=every,
+                isr=frozenset(described.isr),
+                min_isr=2,
+                staying=every,
+                adding=added,
+            )
+        )
     kafka = KafkaState(frozenset(map(int, serving)), QuorumDescription(1, 1, 1, (), ()), partitions)
     return find_suspects(topics, kafka, starting)
 

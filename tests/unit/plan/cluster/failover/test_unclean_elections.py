@@ -19,7 +19,7 @@ from sluice.plan.cluster.failover.unclean_elections import (
 from sluice.plan.kafka_types import LeaderCandidates
 
 ID = "topic-id"
-GONE = LeaderCandidates(ID, None, 7, replicas=(1, 2, 3), isr=(3,))
+GONE = LeaderCandidates(topic_id=ID, leader=None, leader_epoch=7, replicas=(1, 2, 3), isr=(3,))
 """Only broker 3 has everything, and is away."""
 ALIVE = {0, 1, 2}
 EXACT: dict[str, Any] = {"topic_id": ID, "leader_epoch": 7, "abandon": [3]}
@@ -49,7 +49,11 @@ def test_one_that_lacks_something_or_is_about_another_time_is_told_what_to_say(c
     ("seen", "serving", "why"),
     [
         (None, ALIVE, "doesn't exist"),
-        (LeaderCandidates(ID, 2, 8, (1, 2, 3), (2,)), ALIVE, "has a leader (broker 2)"),
+        (
+            LeaderCandidates(topic_id=ID, leader=2, leader_epoch=8, replicas=(1, 2, 3), isr=(2,)),
+            ALIVE,
+            "has a leader (broker 2)",
+        ),
         (GONE, {0, 3}, "broker 3 is available again"),
         (GONE, {0}, "none of its replicas is running (brokers 1, 2, 3)"),
     ],
@@ -64,7 +68,9 @@ def test_what_must_not_or_need_not_be_done_is_refused_whatever_is_named(
 
 
 def test_replicas_that_are_eligible_or_led_last_are_given_up_by_name_too() -> None:
-    seen = LeaderCandidates(ID, None, 7, replicas=(1, 2, 3), isr=(), eligible=(2,), last_known=(3,))
+    seen = LeaderCandidates(
+        topic_id=ID, leader=None, leader_epoch=7, replicas=(1, 2, 3), isr=(), eligible=(2,), last_known=(3,)
+    )
     found = decide_unclean_election(confirmation(**EXACT), seen, {1})
     assert isinstance(found, ElectionRefused)
     assert "only brokers 2, 3 have all of its records. Bring one of these brokers back" in found.why
@@ -72,7 +78,7 @@ def test_replicas_that_are_eligible_or_led_last_are_given_up_by_name_too() -> No
 
 
 def test_where_nobody_has_everything_there_is_nobody_to_give_up() -> None:
-    seen = LeaderCandidates(ID, None, 7, replicas=(1, 2, 3), isr=())
+    seen = LeaderCandidates(topic_id=ID, leader=None, leader_epoch=7, replicas=(1, 2, 3), isr=())
     asked = decide_unclean_election(confirmation(), seen, ALIVE)
     assert isinstance(asked, ElectionRefused)
     assert "no replica is known to have all of its records" in asked.why
@@ -109,11 +115,14 @@ def test_what_the_audit_lacks_is_kept_and_of_the_others_the_latest() -> None:
     ("seen", "becomes"),
     [
         (GONE, {}),
-        (LeaderCandidates(ID, 1, 8, (1, 2, 3), (1,)), {"leader": 1}),
-        (LeaderCandidates(ID, 3, 8, (1, 2, 3), (3,)), None),
-        (LeaderCandidates(ID, 3, 9, (1, 2, 3), (3,)), {"overtaken": True}),
-        (LeaderCandidates(ID, None, 9, (1, 2, 3), (1,)), {"overtaken": True}),
-        (LeaderCandidates("another", 1, 0, (1, 2, 3), (1,)), {"overtaken": True}),
+        (LeaderCandidates(topic_id=ID, leader=1, leader_epoch=8, replicas=(1, 2, 3), isr=(1,)), {"leader": 1}),
+        (LeaderCandidates(topic_id=ID, leader=3, leader_epoch=8, replicas=(1, 2, 3), isr=(3,)), None),
+        (LeaderCandidates(topic_id=ID, leader=3, leader_epoch=9, replicas=(1, 2, 3), isr=(3,)), {"overtaken": True}),
+        (LeaderCandidates(topic_id=ID, leader=None, leader_epoch=9, replicas=(1, 2, 3), isr=(1,)), {"overtaken": True}),
+        (
+            LeaderCandidates(topic_id="another", leader=1, leader_epoch=0, replicas=(1, 2, 3), isr=(1,)),
+            {"overtaken": True},
+        ),
         (None, {"overtaken": True}),
     ],
     ids=[

@@ -46,10 +46,10 @@ class PlayedClients:
     def sample(self, at):
         nodes = {broker: self._read(broker, at) for broker in BROKERS if broker not in self.unread}
         if self.error:
-            return ClientSample(at, nodes, error=self.error)
+            return ClientSample(at=at, nodes=nodes, error=self.error)
         offsets = {offset: self._find_offset(offset, at) for offset in self.offsets}
         leaders = {offset.place: offset.place.partition for offset in self.offsets}
-        return ClientSample(at, nodes, offsets, leaders, self.coordinators)
+        return ClientSample(at=at, nodes=nodes, offsets=offsets, leaders=leaders, coordinators=self.coordinators)
 
     def _find_offset(self, offset, at):
         since, until = self.stops.get(offset, (math.inf, math.inf))
@@ -62,4 +62,11 @@ class PlayedClients:
             if on == broker and at > since:
                 counts[failure] = counts.get(failure, 0) + (min(at, until) - since) // every
         idle = at * (1 - self.busy.get(broker, 0.1))
-        return LoadCounters(at, 0, idle, 0, 0, ClientCounters(counts, created={"tls": 3, "unused": 0}))
+        return LoadCounters(
+            at=at,
+            started=0,
+            idle=idle,
+            collecting=0,
+            offline=0,
+            clients=ClientCounters(counts, created={"tls": 3, "unused": 0}),
+        )

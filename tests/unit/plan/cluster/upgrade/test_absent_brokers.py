@@ -74,7 +74,13 @@ def test_idle_brokers_excuse_bad_measurements_only_if_the_probe_cannot_write_wit
 
     def list_with_probe_on(*brokers):
         replicas = frozenset(brokers)
-        probe = PartitionState(TopicPartition("sluice-probe", 0), replicas, replicas - {4, 5}, 2, replicas)
+        probe = PartitionState(
+            name=TopicPartition("sluice-probe", 0),
+            replicas=replicas,
+            isr=replicas - {4, 5},
+            min_isr=2,
+            staying=replicas,
+        )
         return list_disturbances([fleet.member(node) for node in fleet.nodes], KafkaState(frozenset(), None, [probe]))
 
     assert list_with_probe_on(3, 4, 6) == []

@@ -257,7 +257,9 @@ def test_only_settings_of_the_last_week_are_listed_with_the_latest_first():
 
 
 def test_the_sample_of_a_huge_cluster_is_bounded_and_has_the_largest_topics():
-    partitions = tuple(PartitionDescription(number, 0, 0, (0,), (0,)) for number in range(200))
+    partitions = tuple(
+        PartitionDescription(id=number, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)) for number in range(200)
+    )
     names = [*(f"topic-{number}" for number in range(500)), "__consumer_offsets", "sluice-probe"]
     sizes = {"topic-499": 10, "__consumer_offsets": 20, "sluice-probe": 20}
     topics = client_samples.choose_topics((TopicDescription(name, "", partitions) for name in names), sizes)

@@ -256,14 +256,18 @@ def test_lag_from_before_the_restart_is_waited_for() -> None:
 
 def test_lag_that_a_broker_of_a_removed_pool_has_too_is_waited_for() -> None:
     fleet = with_canary(["cb"] * 3, started=False)
-    fleet.leftover = [NodeState(9, "node-9", False, True, NodeHealth.READY, leaving=True)]
+    fleet.leftover = [
+        NodeState(id=9, name="node-9", controller=False, broker=True, health=NodeHealth.READY, leaving=True)
+    ]
     fleet.lagging = {1: 5, 9: 5}
     assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
 
 
 def test_failures_of_the_probe_are_not_blamed_on_the_canary_while_a_broker_of_a_removed_pool_hangs() -> None:
     fleet = with_canary(["cb"] * 3, started=False)
-    fleet.leftover = [NodeState(9, "node-9", False, True, NodeHealth.READY, leaving=True, hung=True)]
+    fleet.leftover = [
+        NodeState(id=9, name="node-9", controller=False, broker=True, health=NodeHealth.READY, leaving=True, hung=True)
+    ]
     fleet.measured[1] = ProbeResults(failures=9, last_failure="timed out")
     assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
 

@@ -20,7 +20,9 @@ def measured(seconds: float, times: int = 5, failures: int = 0) -> ProbeResults:
 
 def kafka(*isr: int, min_isr: int = 2) -> KafkaState:
     all_of_them = frozenset({0, 1, 2})
-    part = PartitionState(TopicPartition("orders", 0), all_of_them, frozenset(isr), min_isr, all_of_them)
+    part = PartitionState(
+        name=TopicPartition("orders", 0), replicas=all_of_them, isr=frozenset(isr), min_isr=min_isr, staying=all_of_them
+    )
     return KafkaState(all_of_them, QuorumDescription(0, 1, 0, (), ()), [part])
 
 

@@ -122,8 +122,14 @@ def test_controllers_of_their_own_go_before_the_first_broker() -> None:
 )
 def test_the_first_node_the_first_broker_each_step_and_all_are_watched(roles: list[str], soaks: list[int]) -> None:
     def member(number: int, done: bool) -> UpgradeNode:
-        state = NodeState(number, f"node-{number}", "c" in roles[number], "b" in roles[number], NodeHealth.READY)
-        return UpgradeNode(state, None if done else "image new", BEGIN if done else None)
+        state = NodeState(
+            id=number,
+            name=f"node-{number}",
+            controller="c" in roles[number],
+            broker="b" in roles[number],
+            health=NodeHealth.READY,
+        )
+        return UpgradeNode(node=state, why_target=None if done else "image new", target_lacks=BEGIN if done else None)
 
     found = []
     for upgraded in range(1, len(roles) + 1):

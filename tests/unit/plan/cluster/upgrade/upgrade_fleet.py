@@ -85,7 +85,7 @@ class Fleet:
     gaining: set[int] = field(default_factory=set)
     leftover: Sequence[NodeState] = ()
     policy: Upgrade = POLICY
-    sample: Callable[[float], ClientSample] = ClientSample
+    sample: Callable[[float], ClientSample] = lambda at: ClientSample(at=at)
     """The state of the clients at a time. By default the cluster is idle."""
     observed: Mapping[str, Any] = field(default_factory=dict)
     """Further fields of `ObservedUpgrade`."""
@@ -132,13 +132,13 @@ class Fleet:
         earlier = since is not None and self.record is not None and format_time(since) < self.record.started_at
         obstacle = next((found for word, found in OBSTACLES.items() if word in node.trouble), None)
         state = NodeState(
-            node.id,
-            f"node-{node.id}",
-            "c" in node.roles,
-            "b" in node.roles,
-            health,
-            None if node.pod == wanted else f"image {wanted}",
-            "" if health is NodeHealth.READY else node.trouble or "CrashLoopBackOff",
+            id=node.id,
+            name=f"node-{node.id}",
+            controller="c" in node.roles,
+            broker="b" in node.roles,
+            health=health,
+            why_stale=None if node.pod == wanted else f"image {wanted}",
+            trouble="" if health is NodeHealth.READY else node.trouble or "CrashLoopBackOff",
             disk_fails="disk" in node.trouble,
             leaving=node.id in self.leaving,
             recovering=node.recovering,
@@ -183,7 +183,9 @@ class Fleet:
         ready |= {node.id for node in self.leftover if node.is_working}
         all_of_them, up = frozenset(brokers), frozenset(brokers & ready)
         parts = [
-            PartitionState(TopicPartition("t", index), all_of_them, up - behind, 2, all_of_them)
+            PartitionState(
+                name=TopicPartition("t", index), replicas=all_of_them, isr=up - behind, min_isr=2, staying=all_of_them
+            )
             for index in range(10 if self.lagging else 1)
             for behind in [{node for node, count in self.lagging.items() if index < count}]
         ]
@@ -191,15 +193,15 @@ class Fleet:
             leader = -1
         kafka = KafkaState(up, QuorumDescription(leader, 1, 0, voters, ()), parts)
         seen = ObservedUpgrade(
-            self.target,
-            [self.member(node) for node in self.nodes],
-            kafka if ready else None,
-            replace(SoakWindow(self.measured, kafka), **self.window),
+            target=self.target,
+            members=[self.member(node) for node in self.nodes],
+            kafka=kafka if ready else None,
+            window=replace(SoakWindow(self.measured, kafka), **self.window),
             retry=self.retry,
             permission=self.permission,
             vetoes=self.vetoes,
             gaining=self.gaining,
-            leftover=[UpgradeNode(node) for node in self.leftover],
+            leftover=[UpgradeNode(node=node) for node in self.leftover],
             samples=self.list_samples(),
         )
         return steps.plan_upgrade_step(self.record, replace(seen, **self.observed), self.policy, self.now)

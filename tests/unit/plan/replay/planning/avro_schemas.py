@@ -9,4 +9,4 @@ from tests.unit.worker.selection.values import order
 
 
 def avro(*fields, **types):
-    return SchemaText("Avro", json.dumps(order(*fields, **types)))
+    return SchemaText(format="Avro", definition=json.dumps(order(*fields, **types)))

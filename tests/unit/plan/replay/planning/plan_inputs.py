@@ -28,7 +28,9 @@ def spec(range_: Mapping[str, Any] | None = None, **values: Any) -> ReplayJobSpe
 
 def topic(name: str, partitions: int) -> TopicDescription:
     return TopicDescription(
-        name, f"id-{name}", tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in range(partitions))
+        name,
+        f"id-{name}",
+        tuple(PartitionDescription(id=n, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)) for n in range(partitions)),
     )
 
 

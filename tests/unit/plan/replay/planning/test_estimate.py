@@ -47,12 +47,15 @@ def test_what_is_left_out_and_what_is_missing_count() -> None:
     ],
 )
 def test_the_slowest_of_all_limits_says_how_long_it_takes(pace: dict[str, Any] | None, seconds: int | None) -> None:
-    looks = [SampledBatch(100, 100, 100, 0, 5_000, time_ms) for time_ms in (0, 3_600_000)]
+    looks = [
+        SampledBatch(offsets=100, records=100, taken=100, invalid=0, bytes=5_000, time_ms=time_ms)
+        for time_ms in (0, 3_600_000)
+    ]
     assert estimate_replay(spec(**({"pace": pace} if pace else {})), 10_000, 1, looks).seconds == seconds
 
 
 def test_expressions_take_longer_and_workers_share() -> None:
-    looks = [SampledBatch(100, 100, 1, 0, 5_000, 0)]
+    looks = [SampledBatch(offsets=100, records=100, taken=1, invalid=0, bytes=5_000, time_ms=0)]
     asked = spec(select={"value": {"cel": "value.a > 1"}})
     one, four = (estimate_replay(asked, 10_000_000, workers, looks).seconds for workers in (1, 4))
     assert one is not None

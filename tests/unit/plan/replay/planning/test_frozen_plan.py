@@ -91,7 +91,7 @@ def test_read_to_end_is_another_replay_only_where_a_time_ends_the_range() -> Non
 def test_ranges_never_turn_around_nor_leave_what_is_stable(
     earliest: int, kept: int, pending: int, start: int | None, end: int | None
 ) -> None:
-    partition = SourcePartition(earliest, earliest + kept, earliest + kept + pending)
+    partition = SourcePartition(earliest=earliest, stable=earliest + kept, latest=earliest + kept + pending)
     asked: dict[str, Any] = {}
     if start is not None:
         asked["from"] = {"offset": start}

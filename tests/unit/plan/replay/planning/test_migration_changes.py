@@ -27,7 +27,9 @@ def optional(name, type_="string"):
 
 
 def json_schema(required=(), **properties):
-    return SchemaText("JSONSchema", json.dumps({"properties": properties, "required": list(required)}))
+    return SchemaText(
+        format="JSONSchema", definition=json.dumps({"properties": properties, "required": list(required)})
+    )
 
 
 def list_items(*fields, **types):

@@ -38,7 +38,10 @@ def seen(name: str, *partitions: SourcePartition, **config: str) -> PlanInput:
 
 
 def test_the_plan_counts_each_topic_and_shares_all_partitions_out_by_size() -> None:
-    small, large = SourcePartition(0, 10, 10), SourcePartition(0, 100, 100)
+    small, large = (
+        SourcePartition(earliest=0, stable=10, latest=10),
+        SourcePartition(earliest=0, stable=100, latest=100),
+    )
     plan = plan_replay(several(parallelism=2), [seen("orders", large, small), seen("payments", small, small)], NOW).plan
     assert plan is not None
     assert plan.topics is not None
@@ -81,7 +84,7 @@ def test_what_is_refused_or_to_be_known_of_one_topic_is_so_of_the_replay() -> No
 
 def test_by_a_later_schema_of_one_topic_it_is_another_plan_and_by_the_same_ones_it_stays() -> None:
     def planned(*definitions: str) -> ReplayPlan:
-        schemas = [Schemas(Schema("JSONSchema", one)) for one in definitions]
+        schemas = [Schemas(Schema(format="JSONSchema", definition=one)) for one in definitions]
         looks = [replace(seen(n, KEPT), schemas=s) for n, s in zip(("orders", "payments"), schemas, strict=True)]
         plan = plan_replay(asked, looks, NOW).plan
         assert plan is not None

@@ -20,7 +20,13 @@ from sluice.plan.replay.planning.range import AskedBounds
 from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, ranges, spec
 
 PARTS = (("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1))
-BEFORE = Snapshot("before", "g", "then", {"source": "id-source"}, {TopicPartition("source", 0): 250})
+BEFORE = Snapshot(
+    name="before",
+    group="g",
+    taken_at="then",
+    topic_ids={"source": "id-source"},
+    positions={TopicPartition("source", 0): 250},
+)
 
 
 @given(st.lists(st.tuples(st.integers(0, 100), st.sampled_from(PARTS)), min_size=1, max_size=5))
@@ -124,7 +130,9 @@ def test_from_where_a_group_was() -> None:
         ({"from": {"snapshot": "before"}}, None, 1, "snapshot before doesn't exist in this namespace"),
         (
             {"from": {"snapshot": "before"}},
-            Snapshot("before", "g", "then", {"source": "other"}, BEFORE.positions),
+            Snapshot(
+                name="before", group="g", taken_at="then", topic_ids={"source": "other"}, positions=BEFORE.positions
+            ),
             1,
             "created again, or restored from an archive, after snapshot before",
         ),

@@ -86,7 +86,11 @@ def test_the_order_rule_holds_for_each_target(
 
 
 def test_values_are_held_to_the_schema_of_each_target_and_all_of_them_are_frozen() -> None:
-    asked, texts, numbers = redrive(validation={}), Schema("JSONSchema", "{}"), Schema("JSONSchema", "true")
+    asked, texts, numbers = (
+        redrive(validation={}),
+        Schema(format="JSONSchema", definition="{}"),
+        Schema(format="JSONSchema", definition="true"),
+    )
 
     def planned(**schemas: Schema) -> PlanResult:
         return plan_replay(asked, [replace(seen(), schemas=Schemas(by_target=tuple(sorted(schemas.items()))))], NOW)
@@ -101,7 +105,7 @@ def test_values_are_held_to_the_schema_of_each_target_and_all_of_them_are_frozen
     assert plans[0].schema_hash is not None
     assert plans[0].schema_hash != plans[1].schema_hash
     assert plans[0].hash != plans[1].hash
-    long = Schema("JSONSchema", json.dumps({"description": "ж" * 99_000}, ensure_ascii=False))
+    long = Schema(format="JSONSchema", definition=json.dumps({"description": "ж" * 99_000}, ensure_ascii=False))
     assert "together too large for one replay" in (planned(again=long, orders=long).refusal or "")
 
 

@@ -98,8 +98,8 @@ def test_the_plan_is_refused_or_says_what_it_stays_within() -> None:
 def test_a_topic_isnt_put_where_it_must_not_be() -> None:
     there = cluster()
     abroad = replace(there, spec=there.spec.model_copy(update={"regions": ["us"]}))
-    (sentence,) = list_refusals(topic(residency=["eu"]), None, ClusterView(abroad))
+    (sentence,) = list_refusals(topic(residency=["eu"]), None, ClusterView(cluster=abroad))
     assert "spec.residency allows only eu, but MessagingCluster kafka/demo is in us (its spec.regions)" in sentence
     for fine in (there, replace(there, spec=there.spec.model_copy(update={"regions": ["eu"]}))):
-        assert list_refusals(topic(residency=["eu"]), None, ClusterView(fine)) == []
-    assert list_refusals(topic(), None, ClusterView(abroad)) == []
+        assert list_refusals(topic(residency=["eu"]), None, ClusterView(cluster=fine)) == []
+    assert list_refusals(topic(), None, ClusterView(cluster=abroad)) == []

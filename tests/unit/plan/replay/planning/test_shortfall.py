@@ -76,7 +76,12 @@ def test_a_time_written_as_an_offset_is_told_with_the_way_to_write_it(offset: in
 
 
 def test_partitions_that_have_records_and_give_none_are_named() -> None:
-    found = warnings({"from": {"offset": 500}}, FULL, replace(FULL, stable=300, latest=300), SourcePartition(0, 0, 0))
+    found = warnings(
+        {"from": {"offset": 500}},
+        FULL,
+        replace(FULL, stable=300, latest=300),
+        SourcePartition(earliest=0, stable=0, latest=0),
+    )
     assert found == [sentences.warn_of_empty_partitions([1])]
 
 

@@ -26,7 +26,9 @@ def rewind(to: Mapping[str, Any], *topics: Mapping[str, Any], **values: Any) -> 
 
 
 def topic(name: str, partitions: int, id_: str | None = None) -> TopicDescription:
-    parts = tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in range(partitions))
+    parts = tuple(
+        PartitionDescription(id=n, leader=0, leader_epoch=0, replicas=(0,), isr=(0,)) for n in range(partitions)
+    )
     return TopicDescription(name, id_ or f"id-{name}", parts)
 
 
@@ -41,7 +43,14 @@ def make_input(
     known = {"orders": topic("orders", 4)} if topics is None else topics
     everything = [place(n, name) for name, found in known.items() for n in range(len(found.partitions))]
     each = dict.fromkeys(everything, bounds) if isinstance(bounds, PartitionBounds) else bounds
-    return RewindInput(GroupDescription("billing", "Empty", kind, 0), (), positions, known, each, snapshot)
+    return RewindInput(
+        group=GroupDescription("billing", "Empty", kind, 0),
+        members=(),
+        positions=positions,
+        topics=known,
+        bounds=each,
+        snapshot=snapshot,
+    )
 
 
 def plan_of(asked: Rewind, seen: RewindInput) -> RewindPlan:

@@ -64,5 +64,11 @@ def test_a_recreated_or_truncated_topic_is_not_covered() -> None:
 
 def test_a_small_skip_is_not_hidden_by_many_large_moves_back() -> None:
     back = [PositionMove(place(number), 5000, 8) for number in range(150)]
-    plan = RewindPlan("billing", NOW, "before", (*back, PositionMove(place(150), 7, 8)), {"orders": "id"})
+    plan = RewindPlan(
+        group="billing",
+        planned_at=NOW,
+        snapshot="before",
+        moves=(*back, PositionMove(place(150), 7, 8)),
+        topic_ids={"orders": "id"},
+    )
     assert describe_skips(rewind_status(plan, snapshot=False)) == "the record at orders/150:7"

@@ -151,12 +151,22 @@ def test_topics_and_partitions_restrict_it_and_what_has_no_position_is_left_alon
         (rewind({"snapshot": "s"}), make_input({place(0): 1}), "snapshot s doesn't exist in this namespace"),
         (
             rewind({"snapshot": "s"}),
-            make_input({}, snapshot=Snapshot("s", "sales", "t", {"orders": "id-orders"}, {place(0): 1})),
+            make_input(
+                {},
+                snapshot=Snapshot(
+                    name="s", group="sales", taken_at="t", topic_ids={"orders": "id-orders"}, positions={place(0): 1}
+                ),
+            ),
             "snapshot s belongs to group sales, not to billing",
         ),
         (
             rewind({"snapshot": "s"}),
-            make_input({}, snapshot=Snapshot("s", "billing", "t", {"orders": "another"}, {place(0): 1})),
+            make_input(
+                {},
+                snapshot=Snapshot(
+                    name="s", group="billing", taken_at="t", topic_ids={"orders": "another"}, positions={place(0): 1}
+                ),
+            ),
             "topic orders was deleted and created again, or restored from an archive, after snapshot s",
         ),
     ],
@@ -184,7 +194,13 @@ def test_more_than_fits_into_one_commit_is_refused_and_thousands_fit() -> None:
 
 
 def test_a_snapshot_is_restored_as_it_was_and_what_it_does_not_have_stays() -> None:
-    snapshot = Snapshot("s", "billing", "t", {"orders": "id-orders"}, {place(0): 940, place(1): 200})
+    snapshot = Snapshot(
+        name="s",
+        group="billing",
+        taken_at="t",
+        topic_ids={"orders": "id-orders"},
+        positions={place(0): 940, place(1): 200},
+    )
     planned = plan_rewind(
         rewind({"snapshot": "s"}), "job", make_input({place(0): 100, place(2): 500}, snapshot=snapshot), NOW
     )
@@ -327,7 +343,13 @@ def test_the_ledger_knows_a_rewind_by_what_it_moves() -> None:
 
 
 def test_a_move_ahead_to_a_snapshot_counts_as_skipped_and_newer_partitions_are_named() -> None:
-    snapshot = Snapshot("s", "billing", "2026-11-24T10:00:00Z", {"orders": "id-orders"}, {place(0): 600})
+    snapshot = Snapshot(
+        name="s",
+        group="billing",
+        taken_at="2026-11-24T10:00:00Z",
+        topic_ids={"orders": "id-orders"},
+        positions={place(0): 600},
+    )
     there = make_input({place(0): 200, place(2): 300, place(3): 300}, snapshot=snapshot)
     plan = plan_rewind(rewind({"snapshot": "s"}, {"topic": "orders", "partitions": [0, 2]}), "job", there, NOW).plan
     assert plan is not None
