@@ -25,7 +25,7 @@ from e2e.support.environment import ROOT, Environment
 from e2e.support.kubectl import Body, Kubectl, condition
 from e2e.support.object_store import DeployedS3
 from e2e.support.waiting import PATIENCE, wait_until
-from sluice.archive.replay_read_grants import ArchiveGrant
+from sluice.archive.reading.replay_read_grants import ArchiveGrant
 
 GUIDE: Final = ROOT / "docs" / "guides" / "archive.md"
 NAME: Final = "main"

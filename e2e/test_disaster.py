@@ -23,9 +23,9 @@ from e2e.support.kubectl import Body, Kubectl
 from e2e.support.object_store import DeployedS3
 from e2e.support.replays import completed, finished
 from e2e.support.waiting import PATIENCE, wait_until
+from sluice.archive.keys.root_keys import SecretRootKey
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import SecretRootKey
-from sluice.archive.store import BucketAddress, open_store
+from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.journal import ledger
 
 OWN: Final = {"name": CLUSTER}

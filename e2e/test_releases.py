@@ -40,7 +40,7 @@ from e2e.support.replays import completed, copied, workers
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice import __version__
 from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
-from sluice.plan.cluster.broker_config import DATA_FOLDER
+from sluice.plan.cluster.config.broker_config import DATA_FOLDER
 from tests.integration.support.holds import tried
 
 pytestmark = pytest.mark.alone

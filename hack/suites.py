@@ -94,7 +94,7 @@ CORE: Final = Suite(
 SIMULATION: Final = Suite(
     "simulation",
     tests=(
-        "tests/unit/archive/test_catalog_model.py",
+        "tests/unit/archive/catalog/test_catalog_model.py",
         "tests/unit/bench/test_histories_of_benchmarks.py",
         "tests/unit/engine/",
         "tests/unit/releases/",

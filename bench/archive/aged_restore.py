@@ -42,7 +42,7 @@ from bench.replay.inputs import MAX_BATCH
 from e2e.support.kafka import read_in_batches
 from e2e.support.releases import FIFTH, FOURTH
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import BucketAddress, open_store
+from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.journal.replay_positions import commit_positions
 from sluice.kafka.errors import check_error_code
 from sluice.kafka.wire.connection import REQUEST_SECONDS

@@ -7,9 +7,9 @@ from base64 import urlsafe_b64encode
 from itertools import product
 from typing import Final
 
-from sluice.archive.chain import commit_name
-from sluice.archive.documents import encode_commit
-from sluice.archive.sealing import SealedObjects
+from sluice.archive.format.chain import commit_name
+from sluice.archive.format.documents import encode_commit
+from sluice.archive.keys.sealing import SealedObjects
 from sluice.plan.archive.commits import (
     ArchiveCommit,
     ArchivePosition,

@@ -25,11 +25,11 @@ from datetime import timedelta
 from typing import Any, Final, cast
 
 from bench.archive.year_plan import WatchedStore
-from sluice.archive.catalog import MAX_OFFSET
+from sluice.archive.catalog.offsets_and_chunks import MAX_OFFSET
+from sluice.archive.reading.stored_chunks import read_stored_chunks
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store
-from sluice.archive.stored_chunks import read_stored_chunks
-from sluice.archive.verify import verify_archive
+from sluice.archive.store.interface import BucketAddress, BucketLock, ObjectStore, open_store
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.plan.archive.commits import PartitionId
 from tests.simulation.bucket import make_root_key

@@ -39,8 +39,8 @@ from e2e.cluster.embedded import control_plane
 from sluice.api.base import API_VERSION
 from sluice.api.body import Body
 from sluice.api.resources import parse_quantity
-from sluice.archive.chain import commit_name
-from sluice.archive.store import DAY_MS, HOUR_MS, BucketAddress, read_clock_ms
+from sluice.archive.format.chain import commit_name
+from sluice.archive.store.interface import DAY_MS, HOUR_MS, BucketAddress, read_clock_ms
 from sluice.kube.client import Kube
 from sluice.plan.archive.health import read_time
 from sluice.plan.times import format_time

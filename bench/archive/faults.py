@@ -45,8 +45,8 @@ from bench.archive.scene import ArchiveServers, BenchArchive, BenchRestore
 from bench.archive.traffic import MixedTraffic
 from bench.common import until
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import open_store, read_clock_ms
-from sluice.archive.verify import verify_archive
+from sluice.archive.store.interface import open_store, read_clock_ms
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.journal.replay_positions import read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError

@@ -21,7 +21,7 @@ from confluent_kafka import Producer
 from bench.archive.copies import count_records
 from bench.archive.programs import PATIENCE_SECONDS, MeasuredProgram, ProgramCost
 from bench.archive.scene import ArchiveServers, BenchArchive, BenchRestore, require_count
-from sluice.archive.store import read_clock_ms
+from sluice.archive.store.interface import read_clock_ms
 from sluice.plan.kafka_types import TopicDescription
 
 PARTITIONS_OF_A_TOPIC: Final = 10

@@ -20,7 +20,7 @@ from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from sluice.archive.store import BucketAddress, ObjectStore, open_store
+from sluice.archive.store.interface import BucketAddress, ObjectStore, open_store
 from sluice.kafka.errors import check_error_code
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.connection import Connection

@@ -22,9 +22,9 @@ from bench.archive.compacted_restore import watch_disk
 from bench.archive.operated_restore import restore_by_operator, start_api_server
 from bench.archive.scene import ArchiveServers, require_count
 from e2e.support.kafka import read_in_batches
-from sluice.archive.packs import PackBuilder
+from sluice.archive.format.packs import PackBuilder
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import open_store, read_clock_ms
+from sluice.archive.store.interface import open_store, read_clock_ms
 from sluice.kafka.records.batch import assemble_batch, place_batch
 from sluice.kafka.records.codec import ByteRanges, Ints, pack_records
 from sluice.kafka.records.compression import NONE

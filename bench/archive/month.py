@@ -9,12 +9,20 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from sluice.archive.chain import FAN_OUT, commit_name, digest_of, summary_name
-from sluice.archive.documents import encode_commit
-from sluice.archive.packs import PackBuilder
+from sluice.archive.format.chain import FAN_OUT, commit_name, digest_of, summary_name
+from sluice.archive.format.documents import encode_commit
+from sluice.archive.format.packs import PackBuilder
+from sluice.archive.format.summaries import CommitSummary, encode_summary, summarize_commit
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import DAY_MS, HOUR_MS, BucketAddress, BucketLock, ObjectStore, open_store, read_clock_ms
-from sluice.archive.summaries import CommitSummary, encode_summary, summarize_commit
+from sluice.archive.store.interface import (
+    DAY_MS,
+    HOUR_MS,
+    BucketAddress,
+    BucketLock,
+    ObjectStore,
+    open_store,
+    read_clock_ms,
+)
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import (

@@ -20,7 +20,7 @@ from bench.archive.scene import ROOT_KEY, ArchiveServers
 from bench.common import until
 from bench.earlier_release import CURRENT, make_environment
 from e2e.cluster.embedded import control_plane
-from sluice.archive.store import BucketAddress
+from sluice.archive.store.interface import BucketAddress
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal import audit
 from sluice.kube.client import Kube

@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from bench.archive.following import PARTITIONS_OF_A_TOPIC
-from sluice.archive.chain import FAN_OUT
-from sluice.archive.packs import PackBuilder
+from sluice.archive.format.chain import FAN_OUT
+from sluice.archive.format.packs import PackBuilder
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import read_clock_ms
+from sluice.archive.store.interface import read_clock_ms
 from sluice.plan.archive.commits import (
     ArchiveCommit,
     ArchivePosition,

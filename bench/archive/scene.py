@@ -19,10 +19,10 @@ from bench.archive.programs import PATIENCE_SECONDS, POLL_SECONDS, SLUICE, Measu
 from bench.common import JVM, until
 from bench.replay.inputs import MAX_BATCH
 from bench.replay.listener import Listener, encrypted
-from sluice.archive.access import ArchiveAccess
-from sluice.archive.chain import commit_name
+from sluice.archive.format.chain import commit_name
+from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import DAY_MS, BucketAddress, open_store, read_clock_ms
+from sluice.archive.store.interface import DAY_MS, BucketAddress, open_store, read_clock_ms
 from sluice.engine.restore.worker_setup import RESTORE_LIMITS
 from sluice.journal.replay_positions import commit_positions
 from sluice.kafka.admin.client import KafkaAdmin

@@ -25,12 +25,12 @@ from bench.archive.scene import ArchiveServers
 from bench.archive.year_plan import PARTITIONS, PlanningTask
 from bench.earlier_release import CURRENT, compare_with_release, make_environment
 from e2e.support.releases import FOURTH
-from sluice.archive.chain import FAN_OUT, commit_name, digest_of, summary_name
-from sluice.archive.documents import encode_commit
-from sluice.archive.packs import PackBuilder
+from sluice.archive.format.chain import FAN_OUT, commit_name, digest_of, summary_name
+from sluice.archive.format.documents import encode_commit
+from sluice.archive.format.packs import PackBuilder
+from sluice.archive.format.summaries import ArchivedTopic, ChunkRun, CommitSummary, PartitionSummary, encode_summary
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import DAY_MS, HOUR_MS, BucketAddress, open_store, read_clock_ms
-from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, PartitionSummary, encode_summary
+from sluice.archive.store.interface import DAY_MS, HOUR_MS, BucketAddress, open_store, read_clock_ms
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, KeyId, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day

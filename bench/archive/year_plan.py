@@ -20,8 +20,8 @@ from functools import partial
 from typing import Any, Final, cast
 
 from bench.simulation.scale import ReplayOperator
-from sluice.archive.replay_read_grants import ArchiveGrant
-from sluice.archive.store import HOUR_MS, BucketAddress, ObjectStore, open_store
+from sluice.archive.reading.replay_read_grants import ArchiveGrant
+from sluice.archive.store.interface import HOUR_MS, BucketAddress, ObjectStore, open_store
 from sluice.engine.runtime.python_gc import freeze_heap
 from tests.simulation.bucket import make_root_key
 

@@ -19,7 +19,7 @@ from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 from sluice.manifests import labels
 from sluice.manifests.metadata import metadata, secret
-from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.played_nodes import PlayedNodes
 from tests.integration.support.waiting import eventually

@@ -20,7 +20,7 @@ from e2e.support import objects
 from e2e.support.environment import Environment, image_names
 from e2e.support.kubectl import Kubectl, KubectlError, WaitTimeoutError
 from sluice.kube import pki
-from sluice.plan.cluster.broker_config import COPIES
+from sluice.plan.cluster.config.broker_config import COPIES
 
 _TOPIC: Final = "visits"
 _WITH_PASSWORD: Final = "visitor-with-login"  # noqa: S105 - the name of a user

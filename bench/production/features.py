@@ -17,7 +17,7 @@ from bench.production.results import PartResult
 from bench.production.soak_scene import make_schema
 from e2e.support.environment import run
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import BucketAddress, ObjectStore, open_store
+from sluice.archive.store.interface import BucketAddress, ObjectStore, open_store
 from sluice.plan.archive.amendments import NewTimeline
 from tests.simulation.bucket import make_root_key
 from tests.support.object_store import start_s3

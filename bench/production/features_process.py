@@ -17,7 +17,7 @@ from bench.production.soak_usage import read_usage
 from sluice.api.base import build_models
 from sluice.api.schema import TopicSchema
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import BucketAddress, open_store
+from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.plan.schema.compatibility import check_schema_change
 from tests.simulation.bucket import make_root_key
 

@@ -43,7 +43,7 @@ from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 from sluice.manifests import labels
 from sluice.manifests.metadata import metadata, secret
-from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.kafka_types import format_kafka_id
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.played_nodes import PlayedNodes

@@ -21,7 +21,7 @@ from e2e.support.cluster import KafkaCluster
 from e2e.support.environment import Environment
 from e2e.support.kubectl import Body
 from e2e.support.waiting import PATIENCE, wait_until
-from sluice.archive.root_keys import compute_fingerprint
+from sluice.archive.keys.root_keys import compute_fingerprint
 from tests.support import company_pki
 
 CLUSTER: Final = "kafka"

@@ -23,7 +23,7 @@ const (
 	failuresWithin = 24 * time.Hour
 )
 
-// Ways in which a disk is of no use. The operator knows these words (plan/cluster/failover/termination_message.py).
+// Ways in which a disk is of no use. The operator knows these words (plan/cluster/nodes/termination_message.py).
 const (
 	diskFull       = "full"
 	diskUnwritable = "unwritable"

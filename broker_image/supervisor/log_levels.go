@@ -16,7 +16,7 @@ const (
 	// The file with a line logger=LEVEL for each entry of spec.logging.levels. It is missing if there are none.
 	levelsVariable      = "SLUICE_LOG_LEVELS"
 	configurationOption = "-Dlog4j2.configurationFile="
-	// The operator asks Kafka for this logger, to find out whether the image applies levels (plan/cluster/log_levels.py).
+	// The operator asks Kafka for this logger, to find out whether the image applies levels (plan/cluster/config/log_levels.py).
 	supportMarker = "sluice.levels"
 	levelsSeconds = 2
 )

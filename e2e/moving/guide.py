@@ -14,7 +14,7 @@ import yaml
 from e2e.support.kubectl import SCRIPTS, Body, Kubectl
 from e2e.support.object_store import DeployedS3
 from e2e.support.waiting import PATIENCE
-from sluice.archive.root_keys import compute_fingerprint
+from sluice.archive.keys.root_keys import compute_fingerprint
 from tests.integration.support import guides
 from tests.support.docs import ROOT, blocks
 

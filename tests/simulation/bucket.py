@@ -22,7 +22,7 @@ from sluice.archive.errors import (
     NameTakenError,
     ObjectLockedError,
 )
-from sluice.archive.root_keys import (
+from sluice.archive.keys.root_keys import (
     TRANSIT,
     SecretRootKey,
     WrappedKey,
@@ -30,13 +30,13 @@ from sluice.archive.root_keys import (
     decrypt_text,
     encrypt_to_text,
 )
-from sluice.archive.store import BucketLock, read_clock_ms
+from sluice.archive.store.interface import BucketLock, read_clock_ms
 
 with suppress(ImportError):  # some themes also run on releases that lack it
     from sluice.archive.errors import SignedUrlRejectedError
 
 if TYPE_CHECKING:
-    from sluice.archive.store import RangeCheck
+    from sluice.archive.store.interface import RangeCheck
     from tests.simulation.slow_link import SlowLink
 
 Hook = Callable[[str, str], Awaitable[None]]

@@ -3,7 +3,7 @@
 import asyncio
 
 from sluice.archive.errors import BucketUnreachableError
-from sluice.archive.upload_deadlines import UploadDeadlines
+from sluice.archive.store.upload_deadlines import UploadDeadlines
 
 _SLICE_BYTES = 32 * 1024
 

@@ -11,9 +11,9 @@ from pathlib import Path
 
 from kafka.record.memory_records import MemoryRecords
 
-from sluice.archive.chain import AmendmentChain, CommitChain
-from sluice.archive.packs import open_chunk
-from sluice.archive.store import ObjectStore
+from sluice.archive.format.chain import AmendmentChain, CommitChain
+from sluice.archive.format.packs import open_chunk
+from sluice.archive.store.interface import ObjectStore
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, Chunk, GapCause, KeyId, PartitionId, RestorePoint
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day

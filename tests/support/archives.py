@@ -19,14 +19,14 @@ from typing import NamedTuple
 
 from crc32c import crc32c
 
-from sluice.archive.catalog import MAX_OFFSET
-from sluice.archive.chain import CommitChain
+from sluice.archive.catalog.offsets_and_chunks import MAX_OFFSET
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError
-from sluice.archive.packs import PackBuilder, open_chunk
+from sluice.archive.format.chain import CommitChain
+from sluice.archive.format.packs import PackBuilder, open_chunk
+from sluice.archive.keys.root_keys import RootKey, WrappedKey, decrypt_text
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import RootKey, WrappedKey, decrypt_text
-from sluice.archive.store import ObjectStore
+from sluice.archive.store.interface import ObjectStore
 from sluice.kafka.records.batch import HEADER, HEADER_BYTES, split_batches
 from sluice.kafka.records.compression import compress
 from sluice.kafka.records.records import each_record, headers_of, key_and_value, varint

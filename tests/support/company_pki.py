@@ -16,7 +16,7 @@ from cryptography.x509.oid import NameOID
 
 from sluice.kube import provided_pem
 from sluice.kube.pki import key_pem_of
-from sluice.plan.certificate_checks import CertificateChain, CertificateDefect, is_address
+from sluice.plan.cluster.keys.certificate_checks import CertificateChain, CertificateDefect, is_address
 
 NOW: Final = datetime.now(UTC).replace(microsecond=0)
 Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey

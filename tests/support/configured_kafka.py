@@ -21,8 +21,9 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kube import pki
 from sluice.manifests import names
 from sluice.manifests.node import Node
-from sluice.plan.cluster import broker_config, identity
-from sluice.plan.cluster.broker_config import ClusterConfig, Endpoint, NodeLayout
+from sluice.plan.cluster.config import broker_config
+from sluice.plan.cluster.config.broker_config import ClusterConfig, Endpoint, NodeLayout
+from sluice.plan.cluster.nodes import identity
 from tests.support.kafka import image_folder, kafka_uuid
 from tests.support.processes import Process, free_port
 

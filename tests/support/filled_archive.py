@@ -6,11 +6,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from sluice.archive.chain import CommitChain
-from sluice.archive.packs import PackBuilder
-from sluice.archive.replay_read_grants import ArchiveGrant, WantedRanges, build_grant
+from sluice.archive.format.chain import CommitChain
+from sluice.archive.format.packs import PackBuilder
+from sluice.archive.reading.replay_read_grants import ArchiveGrant, WantedRanges, build_grant
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import ObjectStore
+from sluice.archive.store.interface import ObjectStore
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.leader_epochs import LeaderEpochs, epoch_of
 from sluice.plan.archive.amendments import NewTimeline

@@ -6,9 +6,9 @@ commits' times. Hashes link commits only within a block of 64, so the archive ca
 
 from __future__ import annotations
 
-from sluice.archive.chain import FAN_OUT, commit_name, digest_of
-from sluice.archive.documents import encode_commit
-from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, PartitionSummary, encode_summary
+from sluice.archive.format.chain import FAN_OUT, commit_name, digest_of
+from sluice.archive.format.documents import encode_commit
+from sluice.archive.format.summaries import ArchivedTopic, ChunkRun, CommitSummary, PartitionSummary, encode_summary
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, Chunk, KeyId, Pack, PartitionId
 from tests.support.archives import START_MS, ArchiveBuilder
 

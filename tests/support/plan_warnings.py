@@ -8,7 +8,7 @@ A plan stores no values. To check them, compare with the warning that the same v
 from collections.abc import Mapping
 
 from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
-from sluice.plan.stored_warnings import parse_warnings
+from sluice.plan.warnings.stored_warnings import parse_warnings
 
 
 def warnings_of(plan):

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import ObjectStore
+from sluice.archive.store.interface import ObjectStore
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day

@@ -24,10 +24,10 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from sluice.api.tokens import Oidc
-from sluice.archive import cloud_store
 from sluice.archive.errors import ArchiveError, BucketRefusedError, BucketUnreachableError, DamagedArchiveError
-from sluice.archive.root_keys import VaultAddress, VaultRootKey
-from sluice.archive.store import BucketAddress, open_signed_reader, open_store
+from sluice.archive.keys.root_keys import VaultAddress, VaultRootKey
+from sluice.archive.store import cloud_store
+from sluice.archive.store.interface import BucketAddress, open_signed_reader, open_store
 from sluice.engine.cluster import token_keys
 from sluice.http_requests import KIB, MIB, ResponseTooLargeError, open_session, send_request
 from sluice.kafka.schema_registry import RegistryAccess, RegistryError, connect_by_http
@@ -38,7 +38,7 @@ from sluice.kafka.tokens import TokenError
 from sluice.observability.http_pages import FetchError
 from sluice.observability.node_metrics import read_log_recovery
 from sluice.observability.promql import PrometheusClient
-from sluice.plan.cluster.token_listeners import UnusableError
+from sluice.plan.cluster.listeners.token_listeners import UnusableError
 from tests.support.loopback_tls import make_loopback_tls
 
 ERRORS = (TokenError, RegistryError, ArchiveError, FetchError, UnusableError, SupervisorError)
@@ -249,7 +249,7 @@ async def test_a_body_may_be_exactly_as_large_as_the_limit(serve, form):
     ],
 )
 async def test_a_large_error_page_is_explained_by_its_status(serve, monkeypatch, send, status, words):
-    monkeypatch.setattr("sluice.archive.busy_retries.PAUSES", ())
+    monkeypatch.setattr("sluice.archive.store.busy_retries.PAUSES", ())
     async with serve(stream_without_end(status)) as server:
         with pytest.raises(ERRORS, match=words):
             await send(server.url, None)

@@ -17,13 +17,13 @@ from tests.support.messages import ROOT
 
 TRANSLATIONS: Final = {
     "plan/released_messages.py",
-    "plan/stored_warnings.py",
+    "plan/warnings/stored_warnings.py",
 }
 """Modules that read what earlier releases have stored, whose wording can't change any more."""
 FOREIGN: Final = {
     "api/base.py:describe_problem",
-    "archive/cloud_errors.py",
-    "archive/cloud_store.py:_fetch",
+    "archive/store/cloud_errors.py",
+    "archive/store/cloud_store.py:_fetch",
     "cli/kubernetes.py:describe_cli_error",
     "cli/usage_errors_and_suggestions.py:parse_args",
     "engine/cluster/pod_templates.py:_refusals",
@@ -32,7 +32,7 @@ FOREIGN: Final = {
     "kafka/records/compression.py:_into_room",
     "kube/errors.py",
     "plan/cluster/upgrade/pod_start_failures.py:find_obstacle",
-    "plan/crd_validation.py:apply_crd",
+    "plan/admission/crd_validation.py:apply_crd",
     "plan/doctor/pods_and_volumes.py:_is_kept_from_its_volumes",
     "plan/doctor/redaction.py",
     "plan/doctor/webhook.py",
@@ -47,14 +47,14 @@ FORMATS: Final = {
     "cli/dashboard/manual.py:find_advice",
     "plan/browse/produce_input_mistakes.py:describe_wrong_input",
     "plan/cluster/failover/broker_fencing.py:_epochs",
-    "plan/cluster/failover/termination_message.py",
+    "plan/cluster/nodes/termination_message.py",
     "plan/replay/position/pause.py:read",
     "plan/topic/requesters.py:class_confirmations",
     "schema/protobuf.py:__init__",
 }
 """Places that parse a text with a fixed format, such as the termination message in broker_image/README.md."""
 VALUES: Final = {
-    "archive/verify.py:note",
+    "archive/upkeep/verify.py:note",
     "browse/listings_sources.py:explain_absence",
     "cli/archive/rotation.py:_find_refusal",
     "cli/dashboard/requests_and_responses.py:reword_for_page",
@@ -66,7 +66,7 @@ VALUES: Final = {
     "engine/user/expiry.py:warn_of_ending_logins",
     "kafka/settings.py:report_refusal",
     "plan/browse/avro_notation.py:encode_avro",
-    "plan/manifest_check.py:_rate",
+    "plan/admission/manifest_check.py:_rate",
     "plan/problem.py:add_effect",
     "plan/replay/planning/duplicate_warnings.py:_shorten",
 }

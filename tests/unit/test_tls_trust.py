@@ -9,7 +9,7 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from kubernetes.aio.client.configuration import Configuration
 
-from sluice.archive.store import build_tls_context
+from sluice.archive.store.interface import build_tls_context
 from sluice.handlers import startup
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.connections import KubeConnections

@@ -7,18 +7,18 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
-from sluice.archive.catalog import Catalog, OffsetRanges
-from sluice.archive.chain import commit_name, find_last_link, parse_commit_name
+from sluice.archive.catalog.missing_objects import MissingObjects
+from sluice.archive.catalog.offsets_and_chunks import Catalog, OffsetRanges
 from sluice.archive.erased_keys import remove_erased
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, ForeignBucketError
-from sluice.archive.identity import IDENTITY_NAME, ArchiveIdentity, create_identity, read_identity
-from sluice.archive.keyrings import Keyrings
-from sluice.archive.missing_objects import MissingObjects
-from sluice.archive.packs import PackOpener, describe_chunk, open_chunk
-from sluice.archive.root_keys import RootKey
-from sluice.archive.sealing import SealedObjects
-from sluice.archive.store import ObjectStore, read_clock_ms
-from sluice.archive.undecryptable_objects import describe_left_out, leave_out, select_numbered
+from sluice.archive.format.chain import commit_name, find_last_link, parse_commit_name
+from sluice.archive.format.packs import PackOpener, describe_chunk, open_chunk
+from sluice.archive.keys.keyrings import Keyrings
+from sluice.archive.keys.root_keys import RootKey
+from sluice.archive.keys.sealing import SealedObjects
+from sluice.archive.keys.undecryptable_objects import describe_left_out, leave_out, select_numbered
+from sluice.archive.store.identity import IDENTITY_NAME, ArchiveIdentity, create_identity, read_identity
+from sluice.archive.store.interface import ObjectStore, read_clock_ms
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches
@@ -28,7 +28,7 @@ from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.plan.archive.incomplete_archives import ENTRY, ConfirmedCommits
 
 if TYPE_CHECKING:
-    from sluice.archive.handovers import HandoverChains
+    from sluice.archive.format.handovers import HandoverChains
 
 _READS_AT_ONCE: Final = 8
 
@@ -51,7 +51,7 @@ class ArchiveRepository:
     @cached_property
     def handovers(self) -> HandoverChains:
         """The agreements between the operators of a primary and of its standby. They are always writable."""
-        from sluice.archive.handovers import HandoverChains  # late: it loads pydantic, which workers do without
+        from sluice.archive.format.handovers import HandoverChains  # late: it loads pydantic, which workers do without
 
         return HandoverChains(self._whole_store, self.identity.archive_id, self.keyrings.index_keys)
 

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from sluice.archive.errors import BucketUnreachableError
-from sluice.archive.packs import PACK_BYTES
+from sluice.archive.format.packs import PACK_BYTES
 
 TRANSFERS: Final = 4
 """A window has room for so many transfers of full size."""

@@ -17,15 +17,15 @@ from sluice.kafka.offset_at_time import find_undated_partitions
 from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.fetch_loop import BatchSampler, offsets_for_time
-from sluice.plan import replay_range_parsing
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange, clamp_span
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import TimeBounds
+from sluice.plan.records.offset_at_time import TimeBounds
+from sluice.plan.replay import range_parsing as replay_range_parsing
 from sluice.plan.replay.planning import range as planned
-from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_undated_range
 from sluice.plan.text import name_items
 from sluice.plan.times import format_rfc3339, guess_time
+from sluice.plan.warnings.start_warnings import warn_of_deleted_start, warn_of_undated_range
 
 _Spans = Mapping[TopicPartition, PartitionSpan]
 

@@ -26,7 +26,7 @@ from sluice.plan.browse.timeline import CountMethod, Curves, PartitionCurve, Top
 from sluice.plan.browse.timeline_marks import MarkPlacer
 from sluice.plan.browse.user_acls import KafkaPermission
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import DISORDER_MS, RecordTimes, sample_offsets
+from sluice.plan.records.offset_at_time import DISORDER_MS, RecordTimes, sample_offsets
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms
 

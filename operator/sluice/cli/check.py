@@ -18,8 +18,8 @@ from sluice.cli.kubectl_documents import list_items
 from sluice.cli.manifest_files import DocumentPlace, ManifestFiles, read_manifests
 from sluice.cli.printing import INCOMPLETE, format_output
 from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail
-from sluice.plan.manifest_check import CheckLevel, ManifestChange, ManifestFinding, store_manifest
-from sluice.plan.manifest_size import warn_of_size
+from sluice.plan.admission.manifest_check import CheckLevel, ManifestChange, ManifestFinding, store_manifest
+from sluice.plan.admission.manifest_size import warn_of_size
 from sluice.plan.text import format_count
 
 _MARKS: Final = (API_VERSION, f"{GROUP}/v", "apiVersion: sluice", "clusterRef")

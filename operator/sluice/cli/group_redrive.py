@@ -38,7 +38,7 @@ from sluice.plan.replay.planning.gaps import count_with_gaps, list_planned_offse
 from sluice.plan.replay.planning.redrive import warn_of_other_targets
 from sluice.plan.replay.planning.redrive_start_offsets import list_unsent_warnings
 from sluice.plan.text import format_count
-from sluice.plan.warning_codes import list_texts
+from sluice.plan.warnings.warning_codes import list_texts
 
 _MOST_COMMANDS: Final = 8
 """Above this number of commands, a plan with gaps is shown by one command for each partition."""

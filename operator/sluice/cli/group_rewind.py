@@ -30,11 +30,11 @@ from sluice.cli.usage_errors_and_suggestions import (
 from sluice.kube.client import Kube
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
-from sluice.plan.stored_warnings import (
+from sluice.plan.text import format_count
+from sluice.plan.warnings.stored_warnings import (
     find_warnings,
 )
-from sluice.plan.text import format_count
-from sluice.plan.warning_codes import WarningCode, list_texts
+from sluice.plan.warnings.warning_codes import WarningCode, list_texts
 
 
 @with_kubernetes

@@ -18,6 +18,7 @@ from sluice.cli.printing import format_documents
 from sluice.cli.strimzi_files import set_aside_unrelated_files
 from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
+from sluice.plan.admission.manifest_check import CheckLevel, ManifestChange, store_manifest
 from sluice.plan.importing.conversion import NAMED_BY, Conversion
 from sluice.plan.importing.from_kafka import Importer
 from sluice.plan.importing.from_strimzi import convert_strimzi
@@ -25,7 +26,6 @@ from sluice.plan.importing.strimzi_cluster.repository import convert_repository
 from sluice.plan.importing.strimzi_cluster.selection import FILE_CLUES, REPOSITORY_KINDS
 from sluice.plan.importing.strimzi_fields import UnconvertibleError
 from sluice.plan.importing.strimzi_objects import STRIMZI_KINDS
-from sluice.plan.manifest_check import CheckLevel, ManifestChange, store_manifest
 from sluice.plan.text import format_count, name_items
 
 _CLUSTER: Final = "MessagingCluster"

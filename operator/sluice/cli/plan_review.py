@@ -16,9 +16,9 @@ from sluice.cli.printing import fold_line, format_table
 from sluice.cli.usage_errors_and_suggestions import fail, is_interactive
 from sluice.kube.client import Kube
 from sluice.kube.errors import ConflictError
-from sluice.plan.approval import ApprovalVerb
+from sluice.plan.approval.approvers import ApprovalVerb
+from sluice.plan.approval.plan_description import PlanDescription, PlanFact
 from sluice.plan.browse.terminal_escaping import escape_controls
-from sluice.plan.plan_description import PlanDescription, PlanFact
 
 _MOST_ATTEMPTS: Final = 5
 """Attempts to annotate an object whose status keeps changing, as a standby's does every few seconds."""

@@ -18,7 +18,7 @@ from sluice.cli.standby.objects import (
 )
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
-from sluice.plan.plan_description import PlanDescription
+from sluice.plan.approval.plan_description import PlanDescription
 from sluice.plan.restore.description import describe_restore
 from sluice.plan.standby.description import describe_opening, describe_promotion
 from sluice.plan.standby.open_now import opens_now

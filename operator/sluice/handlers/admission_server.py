@@ -22,7 +22,7 @@ from sluice.api.objects import KINDS, key_of
 from sluice.handlers.admission import INVALID
 from sluice.handlers.kinds import validate
 from sluice.kube.errors import KubeError
-from sluice.plan.spec_mistakes import explain_mistyped_values, quote_settings
+from sluice.plan.admission.spec_mistakes import explain_mistyped_values, quote_settings
 from sluice.plan.times import format_time
 
 _LOG = logging.getLogger(__name__)

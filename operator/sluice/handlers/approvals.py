@@ -24,8 +24,9 @@ from sluice.handlers.admission import (
     require_verb,
 )
 from sluice.kube.client import Kube
-from sluice.plan.admission_of_request_annotations import find_effective_claims, review_claims
-from sluice.plan.approval import (
+from sluice.plan.admission.request_annotations import find_effective_claims, review_claims
+from sluice.plan.admission.spec_mistakes import times_without_zone
+from sluice.plan.approval.approvers import (
     APPROVED_BY,
     GLASS_BROKEN_BY,
     claim_annotation,
@@ -35,7 +36,6 @@ from sluice.plan.approval import (
 )
 from sluice.plan.replay.suspend_resume_cancel import STEERED_BY, update_control_record
 from sluice.plan.restore.frozen_plan import RESTORE
-from sluice.plan.spec_mistakes import times_without_zone
 from sluice.plan.standby.started import reports_standby
 
 

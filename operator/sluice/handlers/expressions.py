@@ -20,7 +20,7 @@ from sluice.engine.replay.planning.expression_checks import check_with_registry,
 from sluice.engine.runtime.errors import ClusterNotFoundError, UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.resync import Resync
-from sluice.plan.admission_of_tenants import list_name_refusals
+from sluice.plan.admission.tenants import list_name_refusals
 from sluice.plan.replay.planning.expression_checks import (
     ExpressionFindings,
     add_dead_letter_topic,

@@ -16,7 +16,7 @@ from sluice.engine.hold.refusal import check_hold_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.handlers.admission import INVALID, enforce_verdict, keep_annotation, record_requester, require_verb
 from sluice.kube.client import Kube
-from sluice.plan.admission_of_request_annotations import find_release_request, read_hold_spec, review_hold
+from sluice.plan.admission.request_annotations import find_release_request, read_hold_spec, review_hold
 from sluice.plan.hold.release import RELEASED_BY, HoldRelease
 from sluice.plan.times import format_time
 

@@ -18,7 +18,7 @@ from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.resync import Resync
 from sluice.manifests import names
 from sluice.manifests.labels import CLUSTER, owner_label
-from sluice.plan.admission_review import build_view, find_cluster_key, review_spec, warn_of_cluster_deletion
+from sluice.plan.admission.review import build_view, find_cluster_key, review_spec, warn_of_cluster_deletion
 from sluice.plan.admission_verdict import AdmissionVerdict
 from sluice.plan.standby.started import reports_standby
 

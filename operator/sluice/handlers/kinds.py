@@ -16,7 +16,7 @@ from sluice.engine.cluster.zones import check_zones
 from sluice.handlers.admission import enforce_verdict
 from sluice.handlers.expressions import admit_expressions
 from sluice.handlers.schemas import admit_schema
-from sluice.plan.admission_lookups import LOOKUPS, AdmissionLookup
+from sluice.plan.admission.lookups import LOOKUPS, AdmissionLookup
 from sluice.plan.admission_verdict import AdmissionVerdict
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from sluice.plan.admission import check_topic_schema, has_new_schema
+from sluice.plan.admission.rules import check_topic_schema, has_new_schema
 
 _CHECK_SECONDS: Final = 5.0
 """Less than the webhook's own timeout (ten seconds in the chart)."""

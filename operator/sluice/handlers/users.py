@@ -20,7 +20,7 @@ from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, DELETE_STRAY_BY
 from sluice.handlers.admission import FORBIDDEN, ReviewedAction, enforce_verdict, is_allowed, keep_annotation
 from sluice.kube.client import Kube
-from sluice.plan.admission_of_request_annotations import find_secret_to_authorize, review_key_requests
+from sluice.plan.admission.request_annotations import find_secret_to_authorize, review_key_requests
 from sluice.plan.cluster.node_requests.admission import review_node_requests
 from sluice.plan.cluster.node_requests.audit import record_drain_requesters
 from sluice.plan.replicas.rebalance_admission import review_rebalance_request

@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import Any, Final
 
 from sluice.journal.internal_topic import compact_json
-from sluice.plan.record_redaction import strip_record_text
+from sluice.plan.records.record_redaction import strip_record_text
 
 _ID_DIGITS: Final = 16
 

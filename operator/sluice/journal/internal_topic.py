@@ -21,10 +21,16 @@ from sluice.kafka.wire.fetch_loop import OffsetRange, read_range
 from sluice.kafka.wire.fetch_produce import FetchedPartition
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
 from sluice.observability.tracing import note_change
-from sluice.plan.internal_topic_settings import IN_SYNC, UNCLEAN, count_in_sync, describe_risk, explain_refusal
+from sluice.plan.external_kafka.internal_topic_settings import (
+    IN_SYNC,
+    UNCLEAN,
+    count_in_sync,
+    describe_risk,
+    explain_refusal,
+)
+from sluice.plan.external_kafka.required_requests import OWN_TOPICS
 from sluice.plan.kafka_types import AclBinding, Broker, ClusterDescription, NewTopic, TopicDescription, TopicPartition
 from sluice.plan.replicas.replication_factor import place_replicas
-from sluice.plan.required_kafka_requests import OWN_TOPICS
 
 logger = logging.getLogger(__name__)
 

@@ -46,7 +46,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.offset_ranges import NO_OFFSETS, RangesByPartition, format_by_partition, parse_by_partition
-from sluice.plan.record_redaction import redact_record_texts
+from sluice.plan.records.record_redaction import redact_record_texts
 from sluice.plan.replay.handled_dead_letters import RedrivePosition, collect_handled, list_unrecorded
 from sluice.plan.replay.planning.earlier_replays import CarriedStart, ReplayHashes, list_origins
 from sluice.plan.replay.planning.gaps import count_with_gaps, list_planned_offsets, read_gaps, with_gaps

@@ -28,7 +28,7 @@ from sluice.plan.group.snapshot import RewoundOffsets, Snapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.earlier_replays import is_same_run
 from sluice.plan.replay.rewind.new_group_offsets import PositionMove, RewindPlan, TargetOffset
-from sluice.plan.stored_warnings import (
+from sluice.plan.warnings.stored_warnings import (
     parse_warnings,
     serialize_warnings,
 )

@@ -8,9 +8,9 @@ from typing import Final
 
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
-from sluice.plan.cluster.broker_config import DYNAMIC_KEYS
-from sluice.plan.cluster.settings_in_effect import BrokerSettings
-from sluice.plan.cluster.thread_counts import KAFKA_DEFAULTS
+from sluice.plan.cluster.config.broker_config import DYNAMIC_KEYS
+from sluice.plan.cluster.config.settings_in_effect import BrokerSettings
+from sluice.plan.cluster.config.thread_counts import KAFKA_DEFAULTS
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.replicas.cordons import CORDON, MARKER
 

@@ -10,8 +10,8 @@ from sluice.api.capabilities import Capability
 from sluice.api.reasons import Reason
 from sluice.kafka.admin.topics import TopicAdmin
 from sluice.kafka.errors import NOT_OFFERED, KafkaRefusedError
+from sluice.plan.external_kafka.required_requests import NEEDS, FeatureNeeds, KafkaOffer, find_lack
 from sluice.plan.kafka_types import TopicDescription, format_kafka_id
-from sluice.plan.required_kafka_requests import NEEDS, FeatureNeeds, KafkaOffer, find_lack
 
 _EVERYWHERE: Final = "__consumer_offsets"
 """A topic that a cluster has once a group has committed something. Some hide it."""

@@ -1,6 +1,6 @@
 """Converts a time to an offset, by reading the records around the offset that Kafka's lookup returns.
 
-The rule is in `sluice.plan.offset_at_time`.
+The rule is in `sluice.plan.records.offset_at_time`.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from typing import Final, Protocol
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.record_times import TimeReader
-from sluice.plan.offset_at_time import (
+from sluice.plan.records.offset_at_time import (
     DISORDER_MS,
     DeletedRecords,
     DeletionLimit,

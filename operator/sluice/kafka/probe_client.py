@@ -15,8 +15,8 @@ from sluice.kafka.admin.group_offsets import OffsetAndMetadata, offset_commit_re
 from sluice.kafka.admin.topics import TopicAdmin
 from sluice.kafka.errors import SETTING_REFUSED, KafkaRefusedError, KafkaUnreachableError, check_error_code
 from sluice.manifests.names import PROBE_TOPIC
+from sluice.plan.cluster.probe_topic import ProbePlan, commit_groups
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.probe_topic import ProbePlan, commit_groups
 from sluice.plan.replicas.replication_factor import Placement
 
 PROBE_GROUPS: Final = "sluice-probe-"

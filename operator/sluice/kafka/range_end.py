@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from sluice.kafka.offset_at_time import ONE_BATCH, PartitionOffset, ReadAt
 from sluice.kafka.records.record_times import TimeReader
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.offset_at_time import RecordTimes, sample_offsets
+from sluice.plan.records.offset_at_time import RecordTimes, sample_offsets
 from sluice.plan.replay.planning.range_end import (
     BYTES_BEHIND,
     BYTES_BEHIND_IN_ALL,

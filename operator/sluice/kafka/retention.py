@@ -10,7 +10,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.plan.importing.inventory import Inventory
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import is_dated
+from sluice.plan.records.offset_at_time import is_dated
 from sluice.plan.settings.temporary_topic_overrides import OwnSettings
 from sluice.plan.topic.record_lifetime import LIFETIME_KEYS, DeletionDelays
 from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts

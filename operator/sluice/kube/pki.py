@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from sluice.plan.certificates import AUTHORITY_LIFETIME, LIFETIME, CertificateFacts, KeysInUse
+from sluice.plan.cluster.keys.certificates import AUTHORITY_LIFETIME, LIFETIME, CertificateFacts, KeysInUse
 
 _BACKDATED: Final = timedelta(minutes=10)
 """Clocks of nodes may be behind ours."""

@@ -20,7 +20,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, ExtensionOID, PublicKeyAl
 
 from sluice.function_result_cache import cache_recent
 from sluice.kube import pki
-from sluice.plan.certificate_checks import (
+from sluice.plan.cluster.keys.certificate_checks import (
     CertificateChain,
     CertificateDefect,
     ParsedCertificate,

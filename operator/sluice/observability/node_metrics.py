@@ -17,7 +17,7 @@ from prometheus_client.samples import Sample
 from sluice.http_requests import open_session
 from sluice.manifests import names
 from sluice.observability.http_pages import FetchError, fetch_page
-from sluice.plan.cluster.log_recovery import LogRecovery
+from sluice.plan.cluster.pods.log_recovery import LogRecovery
 from sluice.plan.cluster.upgrade.client_counters import ClientCounters, ClientFailure, FailureKind, is_client_error
 from sluice.plan.cluster.upgrade.load_analysis import LoadCounters
 

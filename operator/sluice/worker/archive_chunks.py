@@ -15,9 +15,9 @@ from typing import Final
 
 from sluice.archive.erased_keys import remove_erased
 from sluice.archive.errors import ArchiveError, BucketUnreachableError, DamagedArchiveError
-from sluice.archive.packs import PackOpener, describe_chunk
-from sluice.archive.replay_read_grants import ArchiveGrant
-from sluice.archive.store import SignedReader, open_signed_reader
+from sluice.archive.format.packs import PackOpener, describe_chunk
+from sluice.archive.reading.replay_read_grants import ArchiveGrant
+from sluice.archive.store.interface import SignedReader, open_signed_reader
 from sluice.archive.transfer_window import FIRST_READ_BYTES, TransferWindow
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.worker.errors import ArchiveOutageError, RangeLostError

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from sluice.archive.erased_keys import cut_batches
-from sluice.archive.replay_read_grants import ArchiveGrant, GrantWindow
+from sluice.archive.reading.replay_read_grants import ArchiveGrant, GrantWindow
 from sluice.kafka.record_errors import DoubtError
 from sluice.kafka.records.batch import FRAME, make_empty_batch
 from sluice.plan.archive.commits import Chunk, PartitionId

@@ -26,7 +26,7 @@ from sluice.kafka.wire.fetch_loop import (
     offsets_for_time,
 )
 from sluice.kafka.wire.fetch_produce import FetchedPartition, FetchLayout, WantedPartition
-from sluice.plan.offset_at_time import TimeBounds
+from sluice.plan.records.offset_at_time import TimeBounds
 from sluice.plan.topic_partition import TopicPartition, kafka_uuid
 from sluice.worker.errors import RangeLostError
 from sluice.worker.source import FetchedBatches, MissingOffsets, WantedBatches

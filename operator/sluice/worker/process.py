@@ -46,7 +46,7 @@ from sluice.worker.pace.rate import RateLimit
 from sluice.worker.transaction_spans import TransactionSpans
 
 if TYPE_CHECKING:
-    from sluice.archive.store import SignedReader
+    from sluice.archive.store.interface import SignedReader
     from sluice.worker.archive_chunks import PackReader
     from sluice.worker.archive_source import ArchiveSource
     from sluice.worker.deduplication_state import SeenKeys

@@ -10,8 +10,8 @@ from sluice.kafka.record_errors import PositionLostError
 from sluice.kafka.records.leader_epochs import UNKNOWN, LeaderEpochs
 from sluice.kafka.replay_positions import Position
 from sluice.manifests.names import OFFSET_MAP_TOPIC
-from sluice.plan.key_partitioning import KeyPlacement
 from sluice.plan.offset_ranges import NO_OFFSETS
+from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.handled_offsets import resume_handled
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.plan.topic_partition import TopicPartition

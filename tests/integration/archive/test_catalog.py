@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from sluice.archive.chain import commit_name
-from sluice.archive.store import DAY_MS, BucketAddress, BucketLock, open_store
-from sluice.archive.verify import verify_archive
+from sluice.archive.format.chain import commit_name
+from sluice.archive.store.interface import DAY_MS, BucketAddress, BucketLock, open_store
+from sluice.archive.upkeep.verify import verify_archive
 from tests.support.archives import ArchiveBuilder, read_archived
 
 

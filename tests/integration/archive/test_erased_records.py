@@ -6,17 +6,17 @@ from dataclasses import replace
 
 import pytest
 
-from sluice.archive.chain import commit_name
 from sluice.archive.errors import ObjectLockedError
-from sluice.archive.expired_objects import delete_expired
-from sluice.archive.expired_packs import PackDeletion
-from sluice.archive.locked_commits import find_first_locked_commit, record_locks
-from sluice.archive.maintenance import run_task
-from sluice.archive.object_lock_extension import lock_commits
+from sluice.archive.format.chain import commit_name
+from sluice.archive.keys.root_keys import VaultAddress, VaultRootKey
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import VaultAddress, VaultRootKey
-from sluice.archive.store import DAY_MS, BucketAddress, BucketLock, open_store, read_clock_ms
-from sluice.archive.verify import verify_archive
+from sluice.archive.store.interface import DAY_MS, BucketAddress, BucketLock, open_store, read_clock_ms
+from sluice.archive.upkeep.expired_objects import delete_expired
+from sluice.archive.upkeep.expired_packs import PackDeletion
+from sluice.archive.upkeep.locked_commits import find_first_locked_commit, record_locks
+from sluice.archive.upkeep.maintenance import run_task
+from sluice.archive.upkeep.object_lock_extension import lock_commits
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry
 from tests.support.archives import START_MS, ArchiveBuilder, can_open_anywhere, read_archived
 from tests.support.object_store import S3Server

@@ -14,15 +14,15 @@ import pytest
 
 from e2e.cluster.embedded import binaries
 from e2e.support.waiting import PATIENCE
-from sluice.archive.chain import FAN_OUT
-from sluice.archive.expired_objects import delete_expired
-from sluice.archive.expired_packs import PackDeletion
-from sluice.archive.reencryption import remove_erased_records, replace_leaked_keys
-from sluice.archive.replaced_objects import ReplacedCopies, delete_replaced_copies, shorten_amendments
+from sluice.archive.format.chain import FAN_OUT
+from sluice.archive.keys.root_keys import SecretRootKey
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import SecretRootKey
-from sluice.archive.store import DAY_MS, BucketAddress, ObjectStore, open_store
-from sluice.archive.verify import verify_archive
+from sluice.archive.store.interface import DAY_MS, BucketAddress, ObjectStore, open_store
+from sluice.archive.upkeep.expired_objects import delete_expired
+from sluice.archive.upkeep.expired_packs import PackDeletion
+from sluice.archive.upkeep.reencryption import remove_erased_records, replace_leaked_keys
+from sluice.archive.upkeep.replaced_objects import ReplacedCopies, delete_replaced_copies, shorten_amendments
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import PartitionId
 from tests.simulation.bucket import MemoryBucket, make_root_key

@@ -8,8 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from sluice.archive.root_keys import VaultAddress, VaultRootKey
-from sluice.archive.store import BucketAddress, open_store
+from sluice.archive.keys.root_keys import VaultAddress, VaultRootKey
+from sluice.archive.store.interface import BucketAddress, open_store
 from tests.support.archives import ArchiveBuilder
 from tests.support.object_store import S3Server
 from tests.support.vault import VaultServer

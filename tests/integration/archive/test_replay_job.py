@@ -11,7 +11,7 @@ from kafka.structs import TopicPartition as KafkaPlace
 
 from e2e.support.checker import check
 from sluice.api.objects import Key
-from sluice.archive.store import BucketAddress, open_store
+from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import BrokerConnections

@@ -11,9 +11,9 @@ from kafka import KafkaAdminClient
 from kafka.structs import TopicPartition as KafkaPlace
 
 from e2e.support.checker import check
-from sluice.archive.replay_read_grants import WantedRanges, build_grant
+from sluice.archive.reading.replay_read_grants import WantedRanges, build_grant
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import BucketAddress, open_store
+from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.plan.archive.amendments import NewTimeline

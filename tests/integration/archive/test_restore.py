@@ -15,7 +15,7 @@ from confluent_kafka import TopicPartition as ClientPlace
 from e2e.support.checker import check
 from sluice.api.base import API_VERSION, ClusterReference
 from sluice.api.reasons import Reason
-from sluice.archive.store import BucketAddress, open_store
+from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.engine.cluster.restore_step import ClusterRestores
 from sluice.engine.cluster.status import complete_status
 from sluice.engine.restore.step import RestoreReadiness

@@ -8,8 +8,8 @@ from urllib.error import HTTPError
 import pytest
 
 from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.keyrings import Keyrings
-from sluice.archive.root_keys import RootKey, VaultAddress, VaultRootKey
+from sluice.archive.keys.keyrings import Keyrings
+from sluice.archive.keys.root_keys import RootKey, VaultAddress, VaultRootKey
 from tests.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
 from tests.support.vault import VaultServer
 

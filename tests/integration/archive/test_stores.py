@@ -10,7 +10,6 @@ from typing import Any
 
 import pytest
 
-from sluice.archive.bucket_check import check_bucket, check_deleting, check_locking, check_reading, check_signed_url
 from sluice.archive.errors import (
     BucketRefusedError,
     DamagedArchiveError,
@@ -18,10 +17,16 @@ from sluice.archive.errors import (
     NameTakenError,
     ObjectLockedError,
 )
-from sluice.archive.identity import create_identity
-from sluice.archive.keyrings import Keyrings
-from sluice.archive.old_packs import check_pack_not_hidden, check_pack_readable
-from sluice.archive.store import (
+from sluice.archive.keys.keyrings import Keyrings
+from sluice.archive.store.bucket_check import (
+    check_bucket,
+    check_deleting,
+    check_locking,
+    check_reading,
+    check_signed_url,
+)
+from sluice.archive.store.identity import create_identity
+from sluice.archive.store.interface import (
     DAY_MS,
     OLDEST_VERSION,
     BucketAddress,
@@ -32,6 +37,7 @@ from sluice.archive.store import (
     open_store,
     read_clock_ms,
 )
+from sluice.archive.upkeep.old_packs import check_pack_not_hidden, check_pack_readable
 from sluice.plan.archive.commits import Pack
 from tests.simulation.bucket import MemoryBucket, make_root_key
 from tests.support.object_store import S3Access, S3Server

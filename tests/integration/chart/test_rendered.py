@@ -20,7 +20,7 @@ from sluice.api.objects import KINDS
 from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.engine.runtime.settings import Settings
 from sluice.handlers.owned_objects import OWNED
-from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, ApprovalVerb
+from sluice.plan.approval.approvers import APPROVED_BY, GLASS_BROKEN_BY, ApprovalVerb
 from sluice.plan.replay.suspend_resume_cancel import STEERED_BY
 from sluice.versions import KAFKA_VERSIONS
 from tests.support.helm import CHART, KUBE_VERSION, Body, Helm, HelmError, Values

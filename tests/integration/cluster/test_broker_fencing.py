@@ -21,8 +21,8 @@ from confluent_kafka.admin import AdminClient
 from e2e.support.waiting import PATIENCE, wait_until
 from hack.supervisor import supervisor
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.pod_health import pod_health
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.pods.pod_health import pod_health
 from sluice.plan.kafka_types import NewTopic
 from sluice.versions import KAFKA_VERSIONS
 from tests.integration.support.deaths import FencingOperator, Writer, pod_of, read_all

@@ -17,9 +17,10 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.manifests import names
 from sluice.observability.node_metrics import read_node
-from sluice.plan.cluster import broker_config, identity
-from sluice.plan.cluster.broker_config import DYNAMIC_KEYS
-from sluice.plan.cluster.thread_counts import KAFKA_DEFAULTS
+from sluice.plan.cluster.config import broker_config
+from sluice.plan.cluster.config.broker_config import DYNAMIC_KEYS
+from sluice.plan.cluster.config.thread_counts import KAFKA_DEFAULTS
+from sluice.plan.cluster.nodes import identity
 from sluice.plan.cluster.upgrade.load_analysis import ENOUGH_SECONDS, LoadCounters, measure_load
 from sluice.plan.kafka_types import AclBinding, NewTopic, QuorumDescription
 from sluice.versions import KAFKA_VERSIONS

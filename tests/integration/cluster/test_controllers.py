@@ -13,7 +13,7 @@ from e2e.support.waiting import PATIENCE
 from sluice.engine.cluster.controllers import change_voters
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
-from sluice.plan.cluster.controllers import explain_needed_controller
+from sluice.plan.cluster.nodes.controllers import explain_needed_controller
 from sluice.plan.kafka_types import QuorumDescription
 from sluice.versions import KAFKA_VERSIONS
 from tests.support.configured_kafka import RunningCluster, lay_out

@@ -12,8 +12,13 @@ from sluice.api.logging import SUPERVISOR_LOGGERS, LogLevel
 from sluice.kafka.admin.configs import describe_configs_request
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.log_levels import read_log_levels
-from sluice.plan.cluster.log_levels import LEVELS_FILE, assess_log_levels, format_levels_file, list_loggers_to_check
-from sluice.plan.cluster.logger_names import is_known_logger
+from sluice.plan.cluster.config.log_levels import (
+    LEVELS_FILE,
+    assess_log_levels,
+    format_levels_file,
+    list_loggers_to_check,
+)
+from sluice.plan.cluster.config.logger_names import is_known_logger
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.waiting import eventually
 from tests.support.configured_kafka import RunningNode, lay_out, running_cluster

@@ -10,7 +10,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from sluice.observability.http_pages import FetchError
 from sluice.observability.node_metrics import read_log_recovery
-from sluice.plan.cluster.log_recovery import LogRecovery
+from sluice.plan.cluster.pods.log_recovery import LogRecovery
 from tests.integration.support.waiting import eventually
 from tests.support.kafka import start_cluster
 from tests.support.processes import free_port

@@ -11,7 +11,7 @@ import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.kafka.errors import KafkaUnreachableError
-from sluice.plan.cluster.broker_config import has_logins
+from sluice.plan.cluster.config.broker_config import has_logins
 from tests.integration.support.clusters import (
     apply_cluster,
     ready_condition,

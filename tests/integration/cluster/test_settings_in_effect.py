@@ -12,8 +12,8 @@ from sluice.engine.cluster.dynamic_config import apply_dynamic_config
 from sluice.engine.runtime.index import Index
 from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
-from sluice.plan.cluster.broker_config import DYNAMIC_KEYS
-from sluice.plan.cluster.thread_counts import KAFKA_DEFAULTS, with_thread_counts
+from sluice.plan.cluster.config.broker_config import DYNAMIC_KEYS
+from sluice.plan.cluster.config.thread_counts import KAFKA_DEFAULTS, with_thread_counts
 from sluice.plan.kafka_types import ConfigValue, NewTopic
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.waiting import eventually

@@ -13,7 +13,7 @@ from e2e.support.waiting import wait_until
 from sluice.api.base import API_VERSION
 from sluice.kube.pki import inspect_certificate, parse_keystore
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.cluster.log_recovery import LogRecovery
+from sluice.plan.cluster.pods.log_recovery import LogRecovery
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults
 from tests.integration.support.clusters import (
     apply_cluster,

@@ -14,7 +14,7 @@ from e2e.cluster.embedded import binaries
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION
 from sluice.cli.check import run_check
 from sluice.kube.errors import KubeError
-from sluice.plan.manifest_size import warn_of_size
+from sluice.plan.admission.manifest_size import warn_of_size
 from tests.integration.crds.objects import GOOD
 from tests.integration.support.admission import admission
 from tests.integration.support.replica import running_replica

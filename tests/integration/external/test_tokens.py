@@ -31,7 +31,7 @@ from sluice.kafka.tokens import Token
 from sluice.kafka.wire.connection import Connection
 from sluice.kube.errors import InvalidError
 from sluice.manifests.metadata import encode_secret_data
-from sluice.plan.cluster.token_listeners import broker_settings, keys_file
+from sluice.plan.cluster.listeners.token_listeners import broker_settings, keys_file
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.token_realms import realm_of
 from sluice.plan.user.tokens import subject_owner_acl

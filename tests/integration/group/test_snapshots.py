@@ -25,7 +25,7 @@ from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube.errors import KubeError
 from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.integration.support.expiry import expire, gone
 from tests.integration.support.groups import commit, committed, delete_group, member, produce, topic
 from tests.integration.support.guides import manifests

@@ -11,7 +11,7 @@ from hack import logins_jar
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.log_levels import read_log_levels
-from sluice.plan.cluster.open_listener_support import SUPPORT_LOGGER
+from sluice.plan.cluster.listeners.open_listener_support import SUPPORT_LOGGER
 from sluice.plan.kafka_types import NewTopic
 from tests.integration.support.open_listeners import (
     BROKER,

@@ -24,7 +24,7 @@ from sluice.kafka.errors import KafkaRefusedError, code_name
 from sluice.kafka.log_levels import read_log_levels
 from sluice.manifests import names
 from sluice.plan.archive.closing_acl import DENY_ALL_WRITES
-from sluice.plan.cluster.open_listener_support import SUPPORT_LOGGER
+from sluice.plan.cluster.listeners.open_listener_support import SUPPORT_LOGGER
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
 from sluice.plan.user.login_names import LoginUse, uses_in

@@ -10,7 +10,7 @@ from typing import Any
 from e2e.support.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.plan.kafka_types import NewTopic
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.integration.support.groups import visible
 from tests.integration.support.replay import (
     JANUARY_2013,

@@ -20,7 +20,7 @@ from sluice.journal.audit import TOPIC as AUDIT
 from sluice.journal.audit import AuditLog
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, InvalidError, KubeError
-from sluice.plan.approval import APPROVED_BY
+from sluice.plan.approval.approvers import APPROVED_BY
 from tests.integration.support.admission import admission, people
 from tests.integration.support.approvals import Place
 from tests.integration.support.groups import produce, topic

@@ -16,7 +16,7 @@ from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.observation import observe_replay
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.offset_at_time import TimeStart
+from sluice.plan.records.offset_at_time import TimeStart
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.planning.plan_input import milliseconds
 from tests.integration.support.replay import make_replay, make_topic, on_kafka, producer, read_back, records

@@ -15,7 +15,7 @@ from confluent_kafka import Consumer, KafkaException, Producer
 from e2e.support.waiting import PATIENCE
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.integration.support.replay import fill
 from tests.integration.support.replay_midway import whole
 from tests.integration.support.replay_world import pod, reach_phase, started, topics

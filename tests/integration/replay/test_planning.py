@@ -15,7 +15,7 @@ from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.kube.errors import InvalidError
 from sluice.plan.kafka_types import NewTopic
 from sluice.plan.replay.ledger_key import RUN_PREFIX
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.integration.support.replay import (
     JANUARY_2013,
     KEEP,

@@ -18,7 +18,7 @@ from e2e.support.checker import check
 from e2e.support.waiting import PATIENCE
 from sluice.kube.errors import InvalidError
 from sluice.plan.kafka_types import NewTopic
-from sluice.plan.record_redaction import quote_record_text
+from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.replay.position.expression_problems import sum_problems
 from sluice.schema.schema import Schema
 from sluice.worker.assignment import KafkaAccess, WorkerLimits

@@ -14,7 +14,7 @@ from sluice.api.crd import crds
 from sluice.api.objects import KINDS, Key
 from sluice.engine.runtime.outdated_crd_detection import find_unserved_fields
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.admission import ClusterView, list_refusals
+from sluice.plan.admission.rules import ClusterView, list_refusals
 from tests.integration.support.replay_midway import annotate, begun, stopped
 from tests.integration.support.replica import running_replica
 from tests.integration.support.waiting import eventually

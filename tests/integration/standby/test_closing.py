@@ -21,7 +21,7 @@ from confluent_kafka import TopicPartition as Offset
 from sluice.api.objects import Key
 from sluice.api.standby import PromotionMode
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import read_clock_ms
+from sluice.archive.store.interface import read_clock_ms
 from sluice.engine.archive.handover.observation import read_logs
 from sluice.journal import audit
 from sluice.journal.internal_topic import InternalTopic

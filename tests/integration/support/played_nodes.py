@@ -15,8 +15,8 @@ from sluice.kube.client import Kube
 from sluice.kube.pki import certificates_in
 from sluice.manifests import names
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.cluster.broker_config import keystore_file
-from sluice.plan.cluster.open_listener_support import SUPPORT_LOGGER
+from sluice.plan.cluster.config.broker_config import keystore_file
+from sluice.plan.cluster.listeners.open_listener_support import SUPPORT_LOGGER
 from tests.integration.support.played_kafka import PlayedKafka
 
 Body = dict[str, Any]

@@ -15,7 +15,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests import labels
 from sluice.manifests.metadata import metadata, secret
-from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.versions import DEFAULT_KAFKA_VERSION

@@ -20,7 +20,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.record_errors import ReplayError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.integration.support.replay import JANUARY_2013, wait_for_leaders
 from tests.integration.support.replay_cases import Case
 from tests.integration.support.replay_trials import Outcome, Trials

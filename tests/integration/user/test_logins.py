@@ -26,7 +26,7 @@ from sluice.journal.audit import AuditLog
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, InvalidError
 from sluice.manifests.metadata import encode_secret_data
-from sluice.plan.cluster.broker_config import LOGIN_CLASSES
+from sluice.plan.cluster.config.broker_config import LOGIN_CLASSES
 from sluice.plan.kafka_types import AclBinding, NewTopic
 from sluice.plan.user import old_login_removal
 from tests.integration.support.admission import admission, people

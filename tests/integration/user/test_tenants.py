@@ -17,7 +17,7 @@ from sluice.api.objects import Key, key_of
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.cluster.encryption import VOUCH_ANNOTATION
+from sluice.plan.cluster.storage.encryption import VOUCH_ANNOTATION
 from sluice.plan.kafka_types import NewTopic
 from tests.integration.support.admission import admission
 from tests.integration.support.clusters import (

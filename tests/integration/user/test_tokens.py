@@ -29,7 +29,7 @@ from sluice.journal.audit import AuditLog
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube.errors import InvalidError
 from sluice.manifests.tokens import token_file
-from sluice.plan.cluster.token_listeners import KeyFiles, broker_settings
+from sluice.plan.cluster.listeners.token_listeners import KeyFiles, broker_settings
 from sluice.plan.kafka_types import AclBinding, NewTopic
 from sluice.plan.token_realms import realm_of
 from sluice.plan.user.tokens import SubjectState, state_in

@@ -10,7 +10,7 @@ from pydantic import ValidationError
 
 from sluice.api import objects
 from sluice.api.schema import TopicSchema
-from sluice.plan import topic_policy
+from sluice.plan.approval import topic_policy
 from tests.simulation.coverage.fields import find_spec_schema, list_fields
 from tests.simulation.history import draw
 from tests.simulation.kubernetes import schema

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.verify import verify_archive
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.kafka_types import AclBinding

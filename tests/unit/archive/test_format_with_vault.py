@@ -15,10 +15,10 @@ import pytest
 
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.reencryption import remove_erased_records
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import DAY_MS
-from sluice.archive.verify import verify_archive
+from sluice.archive.store.interface import DAY_MS
+from sluice.archive.upkeep.reencryption import remove_erased_records
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import KeyId, PartitionId
 from tests.simulation.bucket import MemoryBucket, MemoryVault, StoredVersion

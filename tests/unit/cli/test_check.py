@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 
 from sluice.api.crd import crds
 from sluice.cli.main import app
-from sluice.plan.crd_validation import compile_rule
+from sluice.plan.admission.crd_validation import compile_rule
 from tests.integration.crds import refusals
 from tests.integration.crds.objects import EXTERNAL, GOOD, replace_at_path
 from tests.unit.cli.manifest_changes import (

@@ -9,7 +9,7 @@ import pytest
 
 from sluice.api.schema import TopicSchema
 from sluice.cli.check import run_check
-from sluice.plan.crd_validation import find_broken_rules
+from sluice.plan.admission.crd_validation import find_broken_rules
 from sluice.plan.schema.compatibility import describe_declared
 from tests.integration.crds.objects import replace_at_path
 from tests.unit.cli.drawn_cluster_changes import KAFKA_ID, draw_change, list_statuses

@@ -44,7 +44,7 @@ from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, describe_missing_user
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
 from sluice.plan.replay.planning.target import explain_refused_target
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 
 PAGE = Path(dashboard.__file__).parent / "page"
 COPY = {"namespace": "shop", "cluster": "shop/demo", "topic": "orders", "target": "again", "name": "night"}

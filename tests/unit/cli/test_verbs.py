@@ -18,11 +18,11 @@ from sluice.cli.replay import create, prompts
 from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.replay.planning.duplicate_warnings import SharedOffsets, warn_of_repeats
 from sluice.plan.replay.planning.redrive_start_offsets import warn_of_unroutable_before_start
-from sluice.plan.start_warnings import warn_of_deleted_start
-from sluice.plan.stored_warnings import (
+from sluice.plan.warnings.start_warnings import warn_of_deleted_start
+from sluice.plan.warnings.stored_warnings import (
     serialize_warnings,
 )
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.support.docs import understood
 
 Body = dict[str, Any]

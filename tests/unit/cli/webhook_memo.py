@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 from sluice.engine.runtime.index import Index
 from sluice.handlers.index_and_admission_dispatch import Dispatcher
-from sluice.plan.manifest_check import store_manifest
+from sluice.plan.admission.manifest_check import store_manifest
 
 
 def store(manifest):

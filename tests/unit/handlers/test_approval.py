@@ -15,7 +15,7 @@ from sluice.api.base import REQUESTED_BY
 from sluice.handlers import admission
 from sluice.handlers.approvals import check_approver, guard_restore, record_control_user
 from sluice.kube.errors import UnavailableError
-from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY
+from sluice.plan.approval.approvers import APPROVED_BY, GLASS_BROKEN_BY
 from sluice.plan.replay.suspend_resume_cancel import STEERED_BY
 from tests.unit.handlers.access_reviews import AccessReviews
 

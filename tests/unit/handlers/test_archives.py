@@ -4,7 +4,7 @@ import kopf
 import pytest
 
 from sluice.handlers.users import guard_archive
-from sluice.plan.admission import ClusterView, find_warnings, list_refusals
+from sluice.plan.admission.rules import ClusterView, find_warnings, list_refusals
 from sluice.plan.tenant.used_names import names_used
 
 SPEC = {

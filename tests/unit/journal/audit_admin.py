@@ -6,8 +6,8 @@ from typing import Any
 
 from sluice.journal.audit import TOPIC
 from sluice.kafka.errors import KafkaError
+from sluice.plan.external_kafka.required_requests import OWN_TOPICS
 from sluice.plan.kafka_types import AclBinding, ConfigValue, NewTopic, PartitionDescription, TopicDescription
-from sluice.plan.required_kafka_requests import OWN_TOPICS
 
 KEPT = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "min.insync.replicas": "2"}
 

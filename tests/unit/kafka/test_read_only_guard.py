@@ -31,6 +31,7 @@ from sluice.kafka.read_only import READS
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.connection import Connection
 from sluice.kafka.wire.fetch_produce import FETCH, PRODUCE
+from sluice.plan.cluster.probe_topic import ProbePlan
 from sluice.plan.kafka_types import (
     AclBinding,
     NewTopic,
@@ -39,7 +40,6 @@ from sluice.plan.kafka_types import (
     TopicPartition,
     TransactionListing,
 )
-from sluice.plan.probe_topic import ProbePlan
 from tests.unit.engine.world import ADDRESS, World
 
 GUARDED: Final = ConnectionSettings(bootstrap_servers=("nowhere:9092",), read_only=True)

@@ -16,7 +16,7 @@ from sluice.api.listener import ExternalTrafficPolicy, GatewayReference, Listene
 from sluice.manifests import names, node_files, pdb_and_network_policies, services, statefulset, tls_routes
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import NodeFileSources, volume_claim
-from sluice.plan.cluster.broker_config import ClusterConfig, endpoints, server_properties
+from sluice.plan.cluster.config.broker_config import ClusterConfig, endpoints, server_properties
 from tests.unit.manifests.sample_nodes import COMBINED, CONTROLLER, LISTENERS, OWNER, stateful_set
 
 GOLDEN = Path(__file__).parent / "golden"

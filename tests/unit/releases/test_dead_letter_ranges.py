@@ -14,7 +14,7 @@ from sluice.plan.replay.planning.redrive_start_offsets import WaitingStart, warn
 from sluice.plan.replay.position.expression_problems import ExpressionProblem, ProblemCount
 from sluice.plan.replay.position.handled_offsets import resume_handled
 from sluice.plan.replay.position.offset_metadata import Counts, invalid_sample
-from sluice.plan.stored_warnings import with_warnings
+from sluice.plan.warnings.stored_warnings import with_warnings
 from tests.support.released_code import run_in_release
 from tests.unit.plan.replay.filtered_redrives import NOW, SENT, SOME, make_plan
 

@@ -24,8 +24,8 @@ from sluice.plan.replay.planning.range_warnings import (
 )
 from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
 from sluice.plan.replay.rewind.plan_status import rewind_status
-from sluice.plan.stored_warnings import read_warnings, with_warnings
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.stored_warnings import read_warnings, with_warnings
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.support.released_code import run_in_release
 from tests.unit.plan.replay.planning.plan_inputs import NOW, make_input, spec
 

@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
-from sluice.archive import reencryption
-from sluice.archive.keyrings import Keyrings
-from sluice.archive.unreadable_chunks import UnreadableObjects
+from sluice.archive.catalog.unreadable_chunks import UnreadableObjects
+from sluice.archive.keys.keyrings import Keyrings
+from sluice.archive.upkeep import reencryption
 from sluice.engine.archive import expiry
 from sluice.engine.archive.expired_object_deletion import DailyDeletions
 from sluice.plan.archive.expiry import plan_expiry

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from sluice.api.objects import Key
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.simulation.history import story
 from tests.simulation.missing_records import list_entries_for_newest_point
 from tests.simulation.subjects.archives.storage import ARCHIVE

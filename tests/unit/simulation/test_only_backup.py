@@ -7,8 +7,8 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
-from sluice.archive import missing_objects
-from sluice.archive.catalog import Catalog
+from sluice.archive.catalog import missing_objects
+from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.engine.archive import read_check
 from sluice.plan.archive import full_copy_schedule
 from tests.simulation.history import story

@@ -267,7 +267,7 @@ async def test_a_gap_ends_the_replay_unless_it_is_to_be_skipped(source: Archived
 async def test_it_follows_its_window_and_waits_at_its_end(
     source: ArchivedSource, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("sluice.archive.replay_read_grants._LONGEST_WINDOW", 5)
+    monkeypatch.setattr("sluice.archive.reading.replay_read_grants._LONGEST_WINDOW", 5)
     await source.store(0, END)
     fetches = source.brokers.count(FetchRequest)
     async with source.running():

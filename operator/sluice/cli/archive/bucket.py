@@ -11,12 +11,12 @@ from pathlib import Path
 from typing import Final
 
 from sluice.archive.errors import ArchiveError
-from sluice.archive.maintenance import describe_verification
+from sluice.archive.keys.root_keys import RootKey, SecretRootKey, VaultAddress, VaultRootKey
+from sluice.archive.keys.undecryptable_objects import select_numbered
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import RootKey, SecretRootKey, VaultAddress, VaultRootKey
-from sluice.archive.store import BucketAddress, open_store
-from sluice.archive.undecryptable_objects import select_numbered
-from sluice.archive.verify import verify_archive
+from sluice.archive.store.interface import BucketAddress, open_store
+from sluice.archive.upkeep.maintenance import describe_verification
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.cli.archive.commands import BucketFlags
 from sluice.cli.printing import INCOMPLETE, format_output, print_note
 from sluice.cli.progress import ProgressBar

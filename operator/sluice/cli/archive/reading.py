@@ -12,11 +12,11 @@ from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple
 
 from sluice.api.duration import milliseconds
-from sluice.archive.catalog import MAX_OFFSET, OffsetRanges, PartitionExtent
+from sluice.archive.catalog.offsets_and_chunks import MAX_OFFSET, OffsetRanges, PartitionExtent
+from sluice.archive.catalog.points import PointSpans, assess_points
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.points import PointSpans, assess_points
+from sluice.archive.format.summaries import ArchivedTopic
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.summaries import ArchivedTopic
 from sluice.browse.reading import build_record
 from sluice.cli.archive.bucket import BucketWork
 from sluice.cli.browse.record_output import RecordPrinter, format_entry
@@ -28,9 +28,9 @@ from sluice.plan.archive.health import GAP_CAUSES
 from sluice.plan.archive.purged_records import warn_of_purged_records
 from sluice.plan.browse.decoding import RecordDecoder, format_timestamp
 from sluice.plan.browse.positions import explain_time_of_day, parse_position, replace_positions
-from sluice.plan.replay_range_parsing import EARLIEST, LATEST, UnknownBoundError, names_snapshot, parse_copy_bound
+from sluice.plan.replay.range_parsing import EARLIEST, LATEST, UnknownBoundError, names_snapshot, parse_copy_bound
 from sluice.plan.text import format_bytes, format_count, join_some
-from sluice.plan.warning_codes import list_texts
+from sluice.plan.warnings.warning_codes import list_texts
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND: Final = timedelta(milliseconds=1)

@@ -17,7 +17,7 @@ from sluice.api.base import ConditionType
 from sluice.api.keys import ROTATE_ANNOTATION
 from sluice.api.objects import Archive, find_condition
 from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.root_keys import SecretRootKey, compute_fingerprint, parse_root_key
+from sluice.archive.keys.root_keys import SecretRootKey, compute_fingerprint, parse_root_key
 from sluice.cli.archive.bucket import read_small_file
 from sluice.cli.archive.show_and_verify import describe_wait, follow_archive, get_open_archive
 from sluice.cli.kubernetes import annotate_resource, new_request_token, with_kubernetes

@@ -20,7 +20,7 @@ from sluice.cli.printing import format_output
 from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.browse.timeline import TopicTimeline, format_edge
-from sluice.plan.replay_range_parsing import UnknownBoundError, parse_copy_bound, suggest_bound
+from sluice.plan.replay.range_parsing import UnknownBoundError, parse_copy_bound, suggest_bound
 
 _FORMS = "write 2026-11-01T14:00Z, a date, a duration ago (90m, 6h, 7d), or an epoch time as time:1793541600"
 _BUCKETS = 100

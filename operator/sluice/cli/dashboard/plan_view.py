@@ -11,8 +11,8 @@ from sluice.cli.replay.plan_output import estimate_lines
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import selects_unevaluated
 from sluice.plan.replay.rewind.descriptions import describe_skips
-from sluice.plan.stored_warnings import read_warnings
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, sort_by_weight
+from sluice.plan.warnings.stored_warnings import read_warnings
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight
 
 
 def view_plan(job: ReplayJob) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from sluice.cli.replay.create import ReplayFlags
 from sluice.kube.client import Kube
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.redrive_start_offsets import list_unsent_warnings
-from sluice.plan.stored_warnings import read_warnings
+from sluice.plan.warnings.stored_warnings import read_warnings
 
 
 class RedriveForm(JobForm):

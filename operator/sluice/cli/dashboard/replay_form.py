@@ -15,7 +15,7 @@ from sluice.browse.cluster_and_topic_lookup import parse_key
 from sluice.browse.session import BrowseError
 from sluice.cli.replay.create import ReplayFlags, SelectionFlags, replay_manifest
 from sluice.cli.usage_errors_and_suggestions import describe_bad_name
-from sluice.plan.replay_range_parsing import OFFSET, parse_bare_number
+from sluice.plan.replay.range_parsing import OFFSET, parse_bare_number
 from sluice.plan.times import format_rfc3339, guess_time
 
 _WAIT_SECONDS: Final = 600

@@ -34,7 +34,7 @@ from sluice.cli.replay.plan_output import describe_ready
 from sluice.cli.replay.watch import describe_final_counts, describe_progress, is_replay_over
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.plan.approval import read_approvals
+from sluice.plan.approval.approvers import read_approvals
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import describe_example
 from sluice.plan.replay.position.expression_problems import describe_cause

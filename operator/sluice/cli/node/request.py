@@ -23,7 +23,7 @@ from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.kube.client import Kube
 from sluice.kube.errors import ConflictError
 from sluice.manifests import names
-from sluice.plan.cluster.identity import first_id_of
+from sluice.plan.cluster.nodes.identity import first_id_of
 from sluice.plan.text import join_some
 from sluice.plan.times import format_duration
 

@@ -40,9 +40,9 @@ from sluice.journal.audit_entries import REPLAY_FACTS
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
+from sluice.plan.approval.plan_description import PlanFact
 from sluice.plan.browse.audited_plans import describe_audited_plan
 from sluice.plan.browse.terminal_escaping import escape_controls, quote_text
-from sluice.plan.plan_description import PlanFact
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.planning.redrive import describe_targets
 from sluice.plan.replay.suspend_resume_cancel import ControlAct, read_control_record

@@ -42,8 +42,7 @@ from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail, lis
 from sluice.kube.client import Kube
 from sluice.plan.browse.positions import reject_times_of_day, replace_positions
 from sluice.plan.browse.search_selection import SearchSelection
-from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
-from sluice.plan.replay_range_parsing import (
+from sluice.plan.replay.range_parsing import (
     EARLIEST,
     LATEST,
     WAITING,
@@ -53,6 +52,7 @@ from sluice.plan.replay_range_parsing import (
     parse_copy_bound,
     parse_rewind_goal,
 )
+from sluice.plan.replay.rewind.direction import add_only_forward, needs_only_forward
 from sluice.plan.times import format_rfc3339, guess_time
 
 _WILL_NOT_RUN: Final = {

@@ -16,7 +16,7 @@ from sluice.plan.browse.shell_quoting import join_for_shell
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.expression_report import describe_example
 from sluice.plan.replay.position.expression_problems import describe_cause
-from sluice.plan.replay_range_parsing import OFFSET
+from sluice.plan.replay.range_parsing import OFFSET
 from sluice.plan.text import format_count
 from sluice.plan.times import format_rfc3339, to_utc
 

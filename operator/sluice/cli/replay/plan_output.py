@@ -25,12 +25,12 @@ from sluice.kube.client import Kube
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import describe_problems, selects_unevaluated
-from sluice.plan.stored_warnings import (
-    read_warnings,
-)
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
-from sluice.plan.warning_codes import list_texts
+from sluice.plan.warnings.stored_warnings import (
+    read_warnings,
+)
+from sluice.plan.warnings.warning_codes import list_texts
 
 _START_SECONDS: Final = 20
 """Overhead of a replay before and after its workers copy: pods start, and the operator checks them at intervals."""

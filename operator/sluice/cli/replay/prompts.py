@@ -29,10 +29,10 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.redrive import warn_of_other_targets
+from sluice.plan.replay.range_parsing import OFFSET, WAITING
 from sluice.plan.replay.rewind.descriptions import describe_skips
 from sluice.plan.replay.rewind.direction import may_move_forward
-from sluice.plan.replay_range_parsing import OFFSET, WAITING
-from sluice.plan.warning_codes import list_texts
+from sluice.plan.warnings.warning_codes import list_texts
 
 KIND: Final = "ReplayJob"
 _PLAN_SECONDS: Final = 20.0

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from sluice.api.topic_names import TOPIC_NAME
 from sluice.plan.browse.positions import looks_like_time_of_day, parse_position
-from sluice.plan.replay_range_parsing import OFFSET
+from sluice.plan.replay.range_parsing import OFFSET
 
 _PARTITIONS: Final = re.compile(r"[0-9]{1,9}(, ?[0-9]{1,9})*")
 

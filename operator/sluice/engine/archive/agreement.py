@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sluice.archive.errors import NameTakenError
-from sluice.archive.handovers import DamagedHandoverError
+from sluice.archive.format.handovers import DamagedHandoverError
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.errors import ChangedError
 from sluice.plan.archive.generations import GenerationClaims

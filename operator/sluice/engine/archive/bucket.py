@@ -6,10 +6,10 @@ from typing import Final
 
 from sluice.api.objects import Archive, cluster_key
 from sluice.api.reasons import Reason
-from sluice.archive.bucket_check import check_bucket
 from sluice.archive.errors import ArchiveKeyError
+from sluice.archive.keys.root_keys import RootKey, SecretRootKey
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import RootKey, SecretRootKey
+from sluice.archive.store.bucket_check import check_bucket
 from sluice.engine.archive.agreement import describe_claims, record_takeover
 from sluice.engine.archive.incomplete_archives import find_missing_object
 from sluice.engine.archive.read_check import check_readers

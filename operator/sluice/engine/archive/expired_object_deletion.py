@@ -13,10 +13,10 @@ from sluice.api.archive_locks import CleanedDays
 from sluice.api.base import ConditionType
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Key
-from sluice.archive.chain import commit_name
 from sluice.archive.errors import ArchiveKeyError, BucketRefusedError, DamagedArchiveError
-from sluice.archive.expired_objects import delete_expired
-from sluice.archive.expired_packs import CleanedDay, PackDeletion
+from sluice.archive.format.chain import commit_name
+from sluice.archive.upkeep.expired_objects import delete_expired
+from sluice.archive.upkeep.expired_packs import CleanedDay, PackDeletion
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.archive.expiry import EXPIRY_EVERY, add_days, find_keep_in_force, list_days

@@ -13,10 +13,10 @@ from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase
-from sluice.archive.future_dated_commits import explain_misdated_commit, find_last_old_commit
-from sluice.archive.locked_commits import find_first_locked_commit, record_locks
-from sluice.archive.needed_commits import find_uncovered_topics
-from sluice.archive.store import DAY_MS
+from sluice.archive.catalog.future_dated_commits import explain_misdated_commit, find_last_old_commit
+from sluice.archive.catalog.needed_commits import find_uncovered_topics
+from sluice.archive.store.interface import DAY_MS
+from sluice.archive.upkeep.locked_commits import find_first_locked_commit, record_locks
 from sluice.engine.archive.expired_object_deletion import DailyDeletions
 from sluice.engine.archive.maximum_retention import read_maximum_retentions
 from sluice.engine.archive.older_restore_points import find_commits_for_points

@@ -13,7 +13,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.body import labels_of
 from sluice.api.objects import Key
-from sluice.archive.replay_read_grants import URL_SECONDS, ArchiveGrant, WantedRanges, build_grant, find_archived_ends
+from sluice.archive.reading.replay_read_grants import (
+    URL_SECONDS,
+    ArchiveGrant,
+    WantedRanges,
+    build_grant,
+    find_archived_ends,
+)
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.jobs import explain_refusals

@@ -15,13 +15,13 @@ from sluice.api.base import Condition, ConditionType
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
-from sluice.archive.catalog import Catalog
-from sluice.archive.chain import commit_name
+from sluice.archive.catalog.future_dated_commits import find_last_commit_to_lock
+from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.future_dated_commits import find_last_commit_to_lock
-from sluice.archive.keyrings import LOCK_MARGIN_MS
-from sluice.archive.object_lock_extension import LockedBatch, lock_amendments, lock_commits
-from sluice.archive.store import HOUR_MS
+from sluice.archive.format.chain import commit_name
+from sluice.archive.keys.keyrings import LOCK_MARGIN_MS
+from sluice.archive.store.interface import HOUR_MS
+from sluice.archive.upkeep.object_lock_extension import LockedBatch, lock_amendments, lock_commits
 from sluice.engine.archive.expiry import find_held_topics
 from sluice.engine.archive.lost_amendments import follow_amendments
 from sluice.engine.archive.step_values import ArchiveScan

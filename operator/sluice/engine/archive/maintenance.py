@@ -1,4 +1,4 @@
-"""Jobs that run a task of `sluice.archive.maintenance` with an Archive's bucket and root key."""
+"""Jobs that run a task of `sluice.archive.upkeep.maintenance` with an Archive's bucket and root key."""
 
 from __future__ import annotations
 

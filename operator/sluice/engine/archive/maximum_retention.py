@@ -5,7 +5,7 @@ from __future__ import annotations
 from sluice.api.duration import milliseconds
 from sluice.api.objects import key_of
 from sluice.api.reasons import Reason
-from sluice.archive.store import DAY_MS
+from sluice.archive.store.interface import DAY_MS
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.plan.archive.expiry import find_keep_in_force
 from sluice.plan.archive.maximum_retention import SLACK_MS, MaximumRetention, find_maximum_retentions

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from sluice.api.objects import Key
+from sluice.archive.catalog.needed_commits import find_needed_commits
+from sluice.archive.catalog.points import PointSpans, assess_points
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.needed_commits import find_needed_commits
-from sluice.archive.points import PointSpans, assess_points
 from sluice.engine.archive.maximum_retention import read_maximum_retentions
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.index import Index

@@ -10,11 +10,11 @@ from typing import Final
 from sluice.api.base import ConditionType
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
-from sluice.archive.bucket_check import check_reading, check_signed_url
 from sluice.archive.errors import ArchiveError, BucketRefusedError
-from sluice.archive.identity import IDENTITY_NAME
-from sluice.archive.old_packs import check_pack_readable, find_old_packs
-from sluice.archive.store import ObjectStore
+from sluice.archive.store.bucket_check import check_reading, check_signed_url
+from sluice.archive.store.identity import IDENTITY_NAME
+from sluice.archive.store.interface import ObjectStore
+from sluice.archive.upkeep.old_packs import check_pack_readable, find_old_packs
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context

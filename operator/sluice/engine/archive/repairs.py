@@ -5,7 +5,7 @@ from __future__ import annotations
 from sluice.api.base import ConditionType
 from sluice.api.objects import find_condition
 from sluice.api.reasons import Reason
-from sluice.archive.damage import assess_damage
+from sluice.archive.catalog.damage import assess_damage
 from sluice.archive.errors import DamagedArchiveError
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.archive.verification import replace_condition

@@ -12,7 +12,7 @@ from sluice.api.base import ConditionType
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import BucketRefusedError, NameTakenError
-from sluice.archive.replaced_objects import ReplacedCopies, delete_replaced_copies, shorten_amendments
+from sluice.archive.upkeep.replaced_objects import ReplacedCopies, delete_replaced_copies, shorten_amendments
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport

@@ -10,9 +10,9 @@ from sluice.api.base import ConditionType
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
-from sluice.archive.catalog import Catalog
+from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.store import DAY_MS
+from sluice.archive.store.interface import DAY_MS
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.conditions import make_condition

@@ -12,10 +12,10 @@ from typing import Final
 from sluice.api.base import Condition, ConditionType
 from sluice.api.objects import Archive, Key, find_condition
 from sluice.api.reasons import Reason
-from sluice.archive.bucket_check import check_deleting, check_locking
 from sluice.archive.errors import ArchiveError, BucketRefusedError, DamagedArchiveError
-from sluice.archive.old_packs import check_pack_not_hidden, find_old_packs
-from sluice.archive.store import ObjectStore
+from sluice.archive.store.bucket_check import check_deleting, check_locking
+from sluice.archive.store.interface import ObjectStore
+from sluice.archive.upkeep.old_packs import check_pack_not_hidden, find_old_packs
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.conditions import make_condition

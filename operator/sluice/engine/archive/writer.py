@@ -39,7 +39,7 @@ from sluice.plan.archive.writer_capacity import count_excess_topics, count_key_d
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.pod_start_problems import has_ended
 from sluice.plan.times import format_time
-from sluice.plan.warning_codes import list_texts
+from sluice.plan.warnings.warning_codes import list_texts
 from sluice.plan.workers.pods import worker_exits, worker_state
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.errors import BadPlanError, ExitCode

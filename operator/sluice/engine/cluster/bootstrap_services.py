@@ -26,16 +26,16 @@ from sluice.manifests import labels, names, services
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import files_of
 from sluice.manifests.strimzi_objects import belongs_to_strimzi
-from sluice.plan.certificate_checks import missing_names
-from sluice.plan.certificates import service_name_forms
-from sluice.plan.cluster.bootstrap_services import (
+from sluice.plan.cluster.keys.certificate_checks import missing_names
+from sluice.plan.cluster.keys.certificates import service_name_forms
+from sluice.plan.cluster.listeners.bootstrap_services import (
     BootstrapName,
     NameHolder,
     check_provided_certificates,
     choose_reason,
     explain_withheld_name,
 )
-from sluice.plan.cluster.kafka_container_status import is_serving
+from sluice.plan.cluster.nodes.kafka_container_status import is_serving
 from sluice.plan.problem import Problem
 from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
 from sluice.plan.text import join_sentences, name_items

@@ -20,8 +20,8 @@ from sluice.kube.provided_pem import with_issuers
 from sluice.manifests import names, revision
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.node import Node
-from sluice.plan import certificates
-from sluice.plan.certificates import CertificateFacts, ExtraTrust, KeysInUse
+from sluice.plan.cluster.keys import certificates
+from sluice.plan.cluster.keys.certificates import CertificateFacts, ExtraTrust, KeysInUse
 
 
 class ClusterCertificates:

@@ -15,7 +15,7 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import names
 from sluice.manifests.metadata import decode_secret, encode_secret_data
-from sluice.plan.certificates import Issuer, KeysInUse, plan_clients_issuer
+from sluice.plan.cluster.keys.certificates import Issuer, KeysInUse, plan_clients_issuer
 from sluice.plan.text import name_items
 
 _PREVIOUS: Final = "former"

@@ -13,7 +13,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
 from sluice.manifests.node import Node
-from sluice.plan.cluster.controllers import (
+from sluice.plan.cluster.nodes.controllers import (
     AddVoter,
     LeavingControllers,
     VoterWait,

@@ -16,9 +16,15 @@ from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.observability.metrics import Labels
-from sluice.plan.cluster.disk_forecast import WINDOW, DiskSample, assess_disk, may_need_no_warning, warn_of_full_disk
+from sluice.plan.cluster.storage.disk_forecast import (
+    WINDOW,
+    DiskSample,
+    assess_disk,
+    may_need_no_warning,
+    warn_of_full_disk,
+)
+from sluice.plan.cluster.storage.volume_limits import find_pool
 from sluice.plan.cluster.upgrade.lag_trend import CatchUpTrend
-from sluice.plan.cluster.volume_limits import find_pool
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas.follower_lag import (
     LaggingReplica,

@@ -4,7 +4,7 @@ No pod may be evicted until the previously evicted broker has caught up.
 
 Kubernetes counts a broker as available as soon as it listens. If the next machine were drained then, partitions with
 replicas on both would have too few in sync. A follower can also fall behind while its pod stays ready. So each
-reconciliation checks the in-sync replicas, and writes the budget that `sluice.plan.cluster.evictions` decides on.
+reconciliation checks the in-sync replicas, and writes the budget that `sluice.plan.cluster.restarts.evictions` decides on.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from sluice.engine.cluster.upgrade.restarts import read_kafka_state
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
-from sluice.plan.cluster.drained_machines import order_by_turn
-from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, plan_budget, tighten_budget
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState, all_in_sync
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeState, all_in_sync
+from sluice.plan.cluster.restarts.drained_machines import order_by_turn
+from sluice.plan.cluster.restarts.evictions import NO_EVICTIONS, EvictionBudget, plan_budget, tighten_budget
 from sluice.plan.kafka_types import QuorumDescription
 
 _LOG = logging.getLogger(__name__)

@@ -13,10 +13,10 @@ from sluice.engine.cluster.step_values import KafkaView, NodeDecision
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ForbiddenError
 from sluice.manifests import names
-from sluice.plan.cluster import drained_machines
-from sluice.plan.cluster.kafka_container_status import serving_since
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState
-from sluice.plan.cluster.restart_gate import RestartNode, RestartWait
+from sluice.plan.cluster.nodes.kafka_container_status import serving_since
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeState
+from sluice.plan.cluster.restarts import drained_machines
+from sluice.plan.cluster.restarts.restart_gate import RestartNode, RestartWait
 from sluice.plan.cluster.upgrade.steps import AdvanceNode
 
 

@@ -17,8 +17,8 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.cluster import broker_config, thread_counts
-from sluice.plan.cluster.settings_in_effect import (
+from sluice.plan.cluster.config import broker_config, thread_counts
+from sluice.plan.cluster.config.settings_in_effect import (
     BrokerSettings,
     ignored_settings_problem,
     warn_of_own_settings,

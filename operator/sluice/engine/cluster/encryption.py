@@ -16,7 +16,7 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
 from sluice.manifests.node import Node
-from sluice.plan.cluster.encryption import (
+from sluice.plan.cluster.storage.encryption import (
     EncryptionVerdict,
     assess_pool_encryption,
     find_encrypted_pools,

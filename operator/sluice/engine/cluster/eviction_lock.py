@@ -9,7 +9,7 @@ from __future__ import annotations
 from sluice.api.body import labels_of, status_of
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, names, pdb_and_network_policies
-from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, find_disrupted_pods
+from sluice.plan.cluster.restarts.evictions import NO_EVICTIONS, EvictionBudget, find_disrupted_pods
 
 
 def read_budget(objects: ClusterObjects) -> EvictionBudget:

@@ -43,16 +43,16 @@ from sluice.plan.cluster.keys.rotations import describe_ignored_requests
 from sluice.plan.cluster.node_requests.restart import warn_of_external_restart
 from sluice.plan.cluster.readiness import ClusterReadiness
 from sluice.plan.erasure.compaction_settings import LOWERED
-from sluice.plan.external_kafka_capabilities import (
+from sluice.plan.external_kafka.capabilities import (
     CapabilityTrial,
     KafkaSurvey,
     assess_capabilities,
     explain_ignored_acls,
 )
+from sluice.plan.external_kafka.required_requests import OWN_TOPICS, find_lack
 from sluice.plan.kafka_types import NewTopic, TopicDescription
 from sluice.plan.read_only import describe_external_cluster, is_read_only
 from sluice.plan.replicas.drains import warn_of_external_drain
-from sluice.plan.required_kafka_requests import OWN_TOPICS, find_lack
 from sluice.plan.tenant.prefixes import describe_overlaps
 from sluice.plan.text import join_sentences
 from sluice.plan.user.acl_and_quota_changes import principal

@@ -17,9 +17,9 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.cluster import identity
-from sluice.plan.cluster.identity import ClusterIdentity, IdentityError, VolumeRecord
-from sluice.plan.cluster.kafka_version import first_version
+from sluice.plan.cluster.nodes import identity
+from sluice.plan.cluster.nodes.identity import ClusterIdentity, IdentityError, VolumeRecord
+from sluice.plan.cluster.nodes.kafka_version import first_version
 from sluice.plan.kafka_types import format_kafka_id
 from sluice.versions import KAFKA_VERSIONS
 

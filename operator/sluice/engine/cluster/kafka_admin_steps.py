@@ -34,9 +34,9 @@ from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import BrokerStartingError, KafkaError, KafkaRefusedError
 from sluice.manifests import names
-from sluice.plan.cluster import identity
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.starting_brokers import find_starting_brokers
+from sluice.plan.cluster.nodes import identity
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.pods.starting_brokers import find_starting_brokers
 from sluice.plan.problem import Problem
 from sluice.plan.replicas import broker_removal_and_transfers
 from sluice.plan.times import format_time

@@ -17,8 +17,13 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import names
 from sluice.manifests.metadata import encode_secret_data
-from sluice.plan.cluster.log_levels import LEVELS_FILE, assess_log_levels, format_levels_file, list_loggers_to_check
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.config.log_levels import (
+    LEVELS_FILE,
+    assess_log_levels,
+    format_levels_file,
+    list_loggers_to_check,
+)
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
 
 _LOG = logging.getLogger(__name__)
 

@@ -15,8 +15,8 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.index import Index
 from sluice.manifests import labels, names
 from sluice.observability.http_pages import FetchError
-from sluice.plan.cluster.kafka_container_status import is_serving, kafka_status
-from sluice.plan.cluster.log_recovery import LogRecovery, RecoveryProgress, track_recovery
+from sluice.plan.cluster.nodes.kafka_container_status import is_serving, kafka_status
+from sluice.plan.cluster.pods.log_recovery import LogRecovery, RecoveryProgress, track_recovery
 
 ReadRecovery = Callable[[str], Awaitable[LogRecovery | None]]
 """As `sluice.observability.node_metrics.read_log_recovery`."""

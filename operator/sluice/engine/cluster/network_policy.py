@@ -9,7 +9,7 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.settings import Settings
 from sluice.manifests import names
 from sluice.manifests.pdb_and_network_policies import POLICY_API_VERSION, network_policy, read_separate_rules
-from sluice.plan.cluster.listener_peers import plan_client_ports
+from sluice.plan.cluster.listeners.listener_peers import plan_client_ports
 
 
 async def ensure_network_policy(

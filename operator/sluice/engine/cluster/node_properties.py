@@ -8,8 +8,8 @@ from sluice.manifests import labels, node_files
 from sluice.manifests.node import Node
 from sluice.manifests.node_files import CONFIG_PART, PROPERTIES
 from sluice.manifests.statefulset import files_of
-from sluice.plan.cluster.broker_config import read_broker_count
-from sluice.plan.cluster.thread_counts import with_thread_counts
+from sluice.plan.cluster.config.broker_config import read_broker_count
+from sluice.plan.cluster.config.thread_counts import with_thread_counts
 
 
 def build_properties(objects: ClusterObjects, node: Node, properties: str) -> MutableBody:

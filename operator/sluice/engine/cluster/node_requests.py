@@ -27,10 +27,10 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
 from sluice.plan.cluster.failover.sick_leader_stops import find_kept_stop
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.node_requests.audit import build_restart_entry, list_drain_entries
 from sluice.plan.cluster.node_requests.restart import NodePod, describe_request, read_request, track_pod, track_return
-from sluice.plan.cluster.restart_gate import RestartNode, RestartWait, plan_requested_restart
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.restarts.restart_gate import RestartNode, RestartWait, plan_requested_restart
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
 from sluice.plan.text import format_count
 

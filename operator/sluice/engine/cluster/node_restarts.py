@@ -16,7 +16,7 @@ from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedC
 from sluice.engine.cluster.upgrade.restarts import delete_previous_pod, write_template
 from sluice.engine.runtime.reconciler import Context
 from sluice.observability.metrics import Labels
-from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait
+from sluice.plan.cluster.restarts.restart_gate import NodesUpToDate, RestartNode, RestartWait
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
 
 DecideUpgrade = Callable[[ObservedCluster, KafkaView], Awaitable[NodeDecision]]

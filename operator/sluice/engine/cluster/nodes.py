@@ -38,9 +38,10 @@ from sluice.engine.runtime.settings import Settings
 from sluice.manifests import labels, names, node_files, revision, services, statefulset
 from sluice.manifests.node import Node
 from sluice.manifests.pods import add_pull_secrets
-from sluice.plan.certificates import node_names
-from sluice.plan.cluster import broker_config, volumes
-from sluice.plan.cluster.addresses import (
+from sluice.plan.cluster.config import broker_config
+from sluice.plan.cluster.failover.sick_leader_stops import find_kept_stop
+from sluice.plan.cluster.keys.certificates import node_names
+from sluice.plan.cluster.listeners.addresses import (
     Addresses,
     ServiceAddress,
     address_problem,
@@ -48,19 +49,19 @@ from sluice.plan.cluster.addresses import (
     listener_addresses,
     previous_ports,
 )
-from sluice.plan.cluster.desired_kafka_nodes import (
+from sluice.plan.cluster.listeners.listener_choice import served_listeners
+from sluice.plan.cluster.listeners.listener_security import find_changing_listeners
+from sluice.plan.cluster.listeners.open_listener_admission import find_forbidden_listener_problems
+from sluice.plan.cluster.listeners.token_listeners import broker_settings, listener_for_nodes
+from sluice.plan.cluster.nodes.desired_kafka_nodes import (
     LeftoverNode,
     NodesToRun,
     first_controllers_problem,
     orphaned_volumes_problem,
 )
-from sluice.plan.cluster.failover.sick_leader_stops import find_kept_stop
-from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.kafka_container_status import has_sidecars
-from sluice.plan.cluster.listener_security import find_changing_listeners
-from sluice.plan.cluster.listeners import served_listeners
-from sluice.plan.cluster.open_listener_admission import find_forbidden_listener_problems
-from sluice.plan.cluster.token_listeners import broker_settings, listener_for_nodes
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.kafka_container_status import has_sidecars
+from sluice.plan.cluster.storage import volumes
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.problem import Problem
 

@@ -25,9 +25,9 @@ from sluice.manifests import labels, names
 from sluice.manifests.metadata import decode_secret, encode_secret_data, metadata, secret
 from sluice.manifests.pods import PodDependency
 from sluice.manifests.strimzi_objects import belongs_to_strimzi
-from sluice.plan.cluster.external_pod_mutations import with_rewritten_images
-from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.log_recovery import RecoveryProgress
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.cluster.pods.external_pod_mutations import with_rewritten_images
+from sluice.plan.cluster.pods.log_recovery import RecoveryProgress
 from sluice.plan.problem import Problem
 from sluice.plan.text import format_count, name_items
 

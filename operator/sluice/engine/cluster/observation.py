@@ -31,9 +31,9 @@ from sluice.kube.object_events import list_events
 from sluice.manifests import names, revision
 from sluice.manifests.pods import own_needs_of
 from sluice.manifests.statefulset import files_of, revision_of
-from sluice.plan.cluster import broker_config
-from sluice.plan.cluster.broker_config import config_problem
-from sluice.plan.cluster.desired_kafka_nodes import (
+from sluice.plan.cluster.config import broker_config
+from sluice.plan.cluster.config.broker_config import config_problem
+from sluice.plan.cluster.nodes.desired_kafka_nodes import (
     NEW_CA_NOT_TRUSTED,
     ROLLED_BACK_UPGRADE,
     long_names_problem,
@@ -41,11 +41,11 @@ from sluice.plan.cluster.desired_kafka_nodes import (
     without_new_nodes,
     without_successors,
 )
-from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.kafka_version import target_version
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.pod_health import pod_health
-from sluice.plan.cluster.shared_file_systems import measure_claim
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.kafka_version import target_version
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.pods.pod_health import pod_health
+from sluice.plan.cluster.storage.shared_file_systems import measure_claim
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.maintenance_windows import list_window_errors
 from sluice.plan.pod_start_problems import explain_wait, find_refusal, is_late

@@ -9,8 +9,8 @@ from sluice.engine.cluster.log_levels import ReadLogLevels, ask_nodes_for_logger
 from sluice.engine.cluster.step_values import ObservedCluster
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.open_listener_support import SUPPORT_LOGGER, assess_support, report_unapplied_network
+from sluice.plan.cluster.listeners.open_listener_support import SUPPORT_LOGGER, assess_support, report_unapplied_network
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
 
 
 async def check_open_listener_support(

@@ -6,8 +6,8 @@ from typing import Final
 
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.step_values import NodeDecision
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.restart_gate import RestartWait
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.restarts.restart_gate import RestartWait
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_sentences, join_some

@@ -24,7 +24,7 @@ from sluice.manifests import labels, revision
 from sluice.manifests.node import Node
 from sluice.manifests.pods import PodDependency, needs_of, own_needs_of
 from sluice.manifests.statefulset import NodeFileSources, node_stateful_set
-from sluice.plan.cluster.template_changes import list_changed_templates
+from sluice.plan.cluster.pods.template_changes import list_changed_templates
 
 _SECONDS: Final = 3.0
 """Timeout of the dry runs during admission. After a timeout, the cluster's condition reports errors later."""

@@ -95,10 +95,10 @@ from sluice.kafka.errors import KafkaError
 from sluice.kafka.log_levels import read_log_levels
 from sluice.kafka.tls_handshake import shake_hands
 from sluice.observability.node_metrics import read_log_recovery, read_node
-from sluice.plan.cluster.closed_listeners import warn_of_closed_listeners
-from sluice.plan.cluster.external_pod_mutations import warn_of_small_limits
-from sluice.plan.cluster.unknown_brokers import warn_of_unknown_brokers
-from sluice.plan.cluster.zones import warn_of_uneven_pools
+from sluice.plan.cluster.listeners.closed_listeners import warn_of_closed_listeners
+from sluice.plan.cluster.nodes.unknown_brokers import warn_of_unknown_brokers
+from sluice.plan.cluster.nodes.zones import warn_of_uneven_pools
+from sluice.plan.cluster.pods.external_pod_mutations import warn_of_small_limits
 from sluice.plan.read_only import is_read_only, says_read_only
 from sluice.plan.restore.result import RestoreResult
 

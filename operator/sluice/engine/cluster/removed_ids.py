@@ -9,7 +9,7 @@ from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.cluster.removed_ids import AcceptedPools, accept_pools
+from sluice.plan.cluster.nodes.removed_ids import AcceptedPools, accept_pools
 
 
 async def accept_removed_ids(

@@ -1,4 +1,4 @@
-"""Services and routes of the listeners that have left the spec (see `sluice.plan.cluster.removed_listeners`)."""
+"""Services and routes of the listeners that have left the spec (see `sluice.plan.cluster.listeners.removed_listeners`)."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from sluice.engine.cluster.advertised_hosts import addresses_of_listener
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, names
 from sluice.manifests.node import Node
-from sluice.plan.cluster.addresses import Addresses, group_ports
-from sluice.plan.cluster.removed_listeners import (
+from sluice.plan.cluster.listeners.addresses import Addresses, group_ports
+from sluice.plan.cluster.listeners.removed_listeners import (
     RemovedListener,
     has_address,
     list_broker_templates,

@@ -13,10 +13,10 @@ from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import why_stale
 from sluice.manifests import labels, names
-from sluice.plan.cluster.failover.termination_message import read_full_disk, termination_message
-from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, find_unused_nodes
-from sluice.plan.cluster.pod_health import pod_health, unready_since
+from sluice.plan.cluster.nodes.kafka_container_status import kafka_status, serving_since
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, find_unused_nodes
+from sluice.plan.cluster.nodes.termination_message import read_full_disk, termination_message
+from sluice.plan.cluster.pods.pod_health import pod_health, unready_since
 
 _RETURN_TIME: Final = timedelta(minutes=5)
 """Time in which a node that has no logs to recover is expected back, even if it needs a new machine."""

@@ -10,9 +10,9 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.status import ClusterReport, assess_own_readiness
 from sluice.engine.restore.step import RestoreReadiness
 from sluice.manifests import labels, names
-from sluice.plan.cluster.listeners import choose_worker_listener
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.spec_brokers import count_spec_brokers
+from sluice.plan.cluster.listeners.listener_choice import choose_worker_listener
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.nodes.spec_brokers import count_spec_brokers
 from sluice.plan.cluster.upgrade.steps import DeferRestarts
 from sluice.plan.text import join_some, name_items
 

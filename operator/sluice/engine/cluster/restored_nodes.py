@@ -10,7 +10,7 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError
 from sluice.manifests import labels
 from sluice.manifests.statefulset import files_of
-from sluice.plan.cluster.identity import namespace_of_quorum
+from sluice.plan.cluster.nodes.identity import namespace_of_quorum
 
 
 def owns_nodes(objects: ClusterObjects) -> bool:

@@ -29,13 +29,13 @@ from sluice.engine.cluster.step_values import (
 from sluice.engine.runtime import conditions
 from sluice.engine.standby.remaining_keys import recall_remaining_keys
 from sluice.manifests import names
-from sluice.plan.cluster.disk_forecast import add_full_disks
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.listeners.removed_listeners import list_listener_statuses
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.readiness import ClusterReadiness, decide_readiness
-from sluice.plan.cluster.removed_listeners import list_listener_statuses
-from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait
+from sluice.plan.cluster.restarts.restart_gate import NodesUpToDate, RestartNode, RestartWait
 from sluice.plan.cluster.spec_conflicts import list_spec_conflicts
+from sluice.plan.cluster.storage.disk_forecast import add_full_disks
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade, SoakNodes
 from sluice.plan.handover.closure import ClusterClosure, was_demoted

@@ -19,14 +19,14 @@ from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.manifests.node import Node
-from sluice.plan.cluster.addresses import Addresses
-from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
-from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.keys.rotations import Rotation
-from sluice.plan.cluster.listener_security import ListenerSecurity
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState
-from sluice.plan.cluster.restart_gate import RestartNode
-from sluice.plan.cluster.spec_brokers import count_spec_brokers
+from sluice.plan.cluster.listeners.addresses import Addresses
+from sluice.plan.cluster.listeners.listener_security import ListenerSecurity
+from sluice.plan.cluster.nodes.desired_kafka_nodes import LeftoverNode
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState
+from sluice.plan.cluster.nodes.spec_brokers import count_spec_brokers
+from sluice.plan.cluster.restarts.restart_gate import RestartNode
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, DeferRestarts, RecordUpgrade, SoakNodes

@@ -24,7 +24,7 @@ from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, Supervi
 from sluice.manifests import names
 from sluice.manifests.node import Node
 from sluice.observability.metrics import Labels
-from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
+from sluice.plan.cluster.nodes.desired_kafka_nodes import LeftoverNode
 from sluice.plan.replicas.stray_folders import (
     HeldNames,
     StrayFolder,

@@ -13,7 +13,7 @@ from sluice.kube.errors import ForbiddenError
 from sluice.manifests import labels
 from sluice.manifests.node import Node
 from sluice.manifests.tls_routes import GATEWAY_GROUP, KIND, tls_routes
-from sluice.plan.cluster.tls_route_status import (
+from sluice.plan.cluster.listeners.tls_route_status import (
     KNOWN_VERSIONS,
     NOT_INSTALLED,
     Gateway,

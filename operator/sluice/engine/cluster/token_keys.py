@@ -25,7 +25,7 @@ from sluice.manifests import names
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.tokens import keys_config_map
 from sluice.observability.http_pages import FetchError, fetch_page
-from sluice.plan.cluster.token_listeners import (
+from sluice.plan.cluster.listeners.token_listeners import (
     ISSUER_KEY,
     IssuerKeys,
     KeyFiles,

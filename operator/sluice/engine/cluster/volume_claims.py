@@ -15,8 +15,8 @@ from sluice.kube.errors import ForbiddenError, InvalidError
 from sluice.manifests import labels
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import volume_claim
-from sluice.plan.cluster import claim_settings, volumes
-from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.cluster.storage import claim_settings, volumes
 from sluice.plan.problem import Problem
 from sluice.plan.text import name_items
 

@@ -17,9 +17,9 @@ from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
 from sluice.manifests.node import Node
 from sluice.observability.metrics import Labels
-from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
-from sluice.plan.cluster.disk_forecast import DiskSample
-from sluice.plan.cluster.volume_growth import (
+from sluice.plan.cluster.nodes.desired_kafka_nodes import LeftoverNode
+from sluice.plan.cluster.storage.disk_forecast import DiskSample
+from sluice.plan.cluster.storage.volume_growth import (
     GrowingVolume,
     GrowthPlan,
     complete_growth_plan,
@@ -29,7 +29,7 @@ from sluice.plan.cluster.volume_growth import (
     report_rejected_growth,
     summarize_growth,
 )
-from sluice.plan.cluster.volumes import read_size_annotation, size_of
+from sluice.plan.cluster.storage.volumes import read_size_annotation, size_of
 
 _TYPE: Final = ConditionType.VOLUMES_CAN_GROW
 

@@ -19,9 +19,9 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import names
-from sluice.plan.cluster import zone_spread
-from sluice.plan.cluster.kubernetes_nodes import Machine
-from sluice.plan.cluster.zone_spread import FEWEST_NODES, NodePlace, SpreadWarning
+from sluice.plan.cluster.nodes import zone_spread
+from sluice.plan.cluster.nodes.kubernetes_nodes import Machine
+from sluice.plan.cluster.nodes.zone_spread import FEWEST_NODES, NodePlace, SpreadWarning
 from sluice.plan.replicas.move_selection import PlacementBrokers
 
 _LOG = logging.getLogger(__name__)

@@ -24,11 +24,11 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
 from sluice.manifests.node import Node
-from sluice.plan.cluster import zones
-from sluice.plan.cluster.desired_kafka_nodes import NodesToRun
-from sluice.plan.cluster.identity import first_id_of
-from sluice.plan.cluster.pod_health import explain_unschedulable
-from sluice.plan.cluster.zones import NodeLocation
+from sluice.plan.cluster.nodes import zones
+from sluice.plan.cluster.nodes.desired_kafka_nodes import NodesToRun
+from sluice.plan.cluster.nodes.identity import first_id_of
+from sluice.plan.cluster.nodes.zones import NodeLocation
+from sluice.plan.cluster.pods.pod_health import explain_unschedulable
 from sluice.plan.problem import Problem
 
 _CLAIM: Final = "PersistentVolumeClaim"

@@ -14,9 +14,9 @@ from sluice.api.body import status_of
 from sluice.api.erasure import Copy, CopyPlace, ErasureDelay, ErasureInArchive, ErasurePlan
 from sluice.api.objects import Archive, Cluster, Erasure, key_of, ready_condition
 from sluice.api.reasons import Reason
+from sluice.archive.catalog.unreadable_chunks import is_placeholder
 from sluice.archive.errors import ArchiveError, BucketRefusedError, DamagedArchiveError
-from sluice.archive.handovers import DamagedHandoverError
-from sluice.archive.unreadable_chunks import is_placeholder
+from sluice.archive.format.handovers import DamagedHandoverError
 from sluice.engine.archive.grants import withdraw_grants
 from sluice.engine.archive.lost_amendments import is_amendment_lost
 from sluice.engine.erasure.search_and_tombstones import ErasureReader, UnfinishedError, search_batches
@@ -47,8 +47,8 @@ from sluice.plan.text import name_items
 from sluice.plan.times import format_time
 
 if TYPE_CHECKING:
-    from sluice.archive.catalog import Catalog
-    from sluice.archive.chunk_walk import DamagedOffsets
+    from sluice.archive.catalog.chunk_walk import DamagedOffsets
+    from sluice.archive.catalog.offsets_and_chunks import Catalog
     from sluice.archive.repository import ArchiveRepository
 
 _ALL_OFFSETS: Final = 2**53 - 1

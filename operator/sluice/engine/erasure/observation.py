@@ -21,8 +21,8 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.feature_support import require_support
 from sluice.plan.erasure.compaction_settings import LOWERED, TOMBSTONES_KEPT, lowered_topics
 from sluice.plan.erasure.refusal import ErasureTarget
+from sluice.plan.external_kafka.required_requests import READING_SETTINGS
 from sluice.plan.ownership import find_owners
-from sluice.plan.required_kafka_requests import READING_SETTINGS
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.topic.record_lifetime import LIFETIME_KEYS
 from sluice.plan.window.lookup import DeletionWindows, inherited_minimum_retentions

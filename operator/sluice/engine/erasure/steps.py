@@ -43,7 +43,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.feature_support import require_support
 from sluice.kafka.retention import read_brokers
-from sluice.plan.approval import decide_approval
+from sluice.plan.approval.approvers import decide_approval
 from sluice.plan.erasure import key_search, results
 from sluice.plan.erasure.archives import archived_only_result, await_archives, describe_hiding, make_unsearched_copy
 from sluice.plan.erasure.compaction_settings import ROLL_MS

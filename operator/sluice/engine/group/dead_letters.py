@@ -54,9 +54,9 @@ from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.oldest_dead_letter import MOST_SEARCHED, OldestSearch
 from sluice.plan.group.start_positions import group_id, partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import RecordTimes, is_undated
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition, format_by_partition, limit_ranges
 from sluice.plan.ownership import find_owners
+from sluice.plan.records.offset_at_time import RecordTimes, is_undated
 from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource
 from sluice.plan.topic.retention_check_findings import update_finding
 

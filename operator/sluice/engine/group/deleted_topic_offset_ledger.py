@@ -14,9 +14,9 @@ from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import snapshot_name, snapshots_from
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.at_most_once import describe_start_at_end
 from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.records.commit_metadata import carry_metadata
 from sluice.plan.window.group_offsets import describe_refused_offsets, expired_offsets, snapshot_prefix
 
 

@@ -11,13 +11,13 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.kafka.errors import KafkaRefusedError, ResultsByKey
 from sluice.kafka.feature_support import require_support
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.lag import Lag
 from sluice.plan.group.share_groups import TOO_OLD, SharePosition, share_lag, share_position
 from sluice.plan.group.snapshot import OffsetMetadata, Positions
 from sluice.plan.group.snapshot_schedule import uses_snapshots
 from sluice.plan.group.start_positions import group_id, partitions_of
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.records.commit_metadata import carry_metadata
 
 Offsets = dict[TopicPartition, int]
 

@@ -24,7 +24,6 @@ from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import RewindLedger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, name_cluster_in_errors
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group import lost_offsets
 from sluice.plan.group.at_most_once import describe_exception, describe_start_at_end
 from sluice.plan.group.lost_offsets import (
@@ -42,6 +41,7 @@ from sluice.plan.group.snapshot import Positions, RewoundOffsets, Snapshot
 from sluice.plan.group.snapshot_schedule import partitions_hash, recorded_snapshots
 from sluice.plan.group.start_positions import KnownTopics, group_id
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.records.commit_metadata import carry_metadata
 
 logger = logging.getLogger(__name__)
 

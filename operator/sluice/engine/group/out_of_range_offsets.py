@@ -19,13 +19,13 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.journal.rewind_positions import MARK
 from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group import offset_notices
 from sluice.plan.group.lag import assess_group_lag, describe_out_of_range
 from sluice.plan.group.lost_offsets import OffsetFinding, add_previous_topic_ids
 from sluice.plan.group.offset_notices import new_notice
 from sluice.plan.group.snapshot import Positions
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.records.commit_metadata import carry_metadata
 from sluice.plan.streams_applications import is_repartition_of
 
 logger = logging.getLogger(__name__)

@@ -22,11 +22,11 @@ from sluice.journal.internal_topic import protect_internal_topics
 from sluice.journal.rewind_positions import MARK
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, ResultsByKey
 from sluice.kafka.feature_support import require_support
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group import snapshot_schedule as schedule
 from sluice.plan.group.lost_offsets import NO_FINDING, describe_damaged_snapshots, with_finding
 from sluice.plan.group.snapshot import Positions, Snapshot, SnapshotCause, is_of_consumer_group, snapshot_time
 from sluice.plan.kafka_types import SHARE, TopicDescription
+from sluice.plan.records.commit_metadata import carry_metadata
 
 _TAKEN: Final = make_condition(ConditionType.SNAPSHOTS_TAKEN, True, Reason.READY)
 _KEPT: Final = make_condition(ConditionType.OFFSETS_KEPT, True, Reason.KEPT)

@@ -8,7 +8,7 @@ from functools import partial
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.offset_at_time import find_time_starts
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import DeletedRecords, TimeBounds, TimeStart
+from sluice.plan.records.offset_at_time import DeletedRecords, TimeBounds, TimeStart
 
 
 async def starts_by_time(

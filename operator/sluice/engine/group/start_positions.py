@@ -38,11 +38,11 @@ from sluice.plan.group.start_positions import (
     update_started_topics,
 )
 from sluice.plan.kafka_types import GroupDescription, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import list_deleted_records
 from sluice.plan.read_only import is_read_only
+from sluice.plan.records.offset_at_time import list_deleted_records
 from sluice.plan.replay.planning.plan_input import milliseconds
-from sluice.plan.start_warnings import warn_of_group_starts
-from sluice.plan.warning_codes import list_texts
+from sluice.plan.warnings.start_warnings import warn_of_group_starts
+from sluice.plan.warnings.warning_codes import list_texts
 
 logger = logging.getLogger(__name__)
 

@@ -13,12 +13,12 @@ from sluice.engine.runtime.serving_brokers import list_serving_brokers
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaError, KafkaRefusedError
 from sluice.kafka.feature_support import require_support
+from sluice.plan.external_kafka.required_requests import READING_SETTINGS
 from sluice.plan.hold.deny_acls import EVERYBODY, cluster_deny_acls, has_acls_on_resources, topic_deny_acls
 from sluice.plan.hold.messages import LOCKOUT
 from sluice.plan.hold.steps import HoldFacts, has_empty_policy
 from sluice.plan.kafka_types import AclBinding, ConfigValue, TopicPartition
 from sluice.plan.replay.ledger_key import run_of_user
-from sluice.plan.required_kafka_requests import READING_SETTINGS
 from sluice.plan.topic.record_lifetime import REMOTE_STORAGE
 
 _KEYS: Final = sorted({*RETENTION_KEYS, REMOTE_STORAGE})

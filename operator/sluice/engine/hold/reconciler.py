@@ -32,7 +32,7 @@ from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kube.errors import KubeError
-from sluice.plan.external_kafka_capabilities import explain_ignored_acls
+from sluice.plan.external_kafka.capabilities import explain_ignored_acls
 from sluice.plan.hold.deletion_guard import POLICY, protection_of
 from sluice.plan.hold.held_topics import held_topic_names
 from sluice.plan.hold.messages import describe_policy_resets

@@ -24,9 +24,9 @@ from sluice.kafka.probe_client import ProbeClient
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.errors import KubeError
 from sluice.observability.metrics import ProbeMetrics
-from sluice.plan.cluster.spec_brokers import list_leaving_nodes
+from sluice.plan.cluster.nodes.spec_brokers import list_leaving_nodes
+from sluice.plan.cluster.probe_topic import NO_RACKS, partition_by_leader, plan_probe
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults
-from sluice.plan.probe_topic import NO_RACKS, partition_by_leader, plan_probe
 from sluice.plan.read_only import is_read_only
 
 logger = logging.getLogger(__name__)

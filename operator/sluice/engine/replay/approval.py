@@ -12,7 +12,7 @@ from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import approvals_for
-from sluice.plan.approval import decide_approval
+from sluice.plan.approval.approvers import decide_approval
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.status_messages import ReplayReport, report_approved, report_awaiting_approval

@@ -13,7 +13,7 @@ from sluice.api.objects import Archive, Key, ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay_plan import Place, PlannedArchive, ReplayPlan
 from sluice.archive.errors import ForeignBucketError
-from sluice.archive.replay_read_grants import GrantTooLargeError, WantedRanges, require_one_grant
+from sluice.archive.reading.replay_read_grants import GrantTooLargeError, WantedRanges, require_one_grant
 from sluice.engine.archive.grants import GrantKeeper
 from sluice.engine.replay.clusters import ReplayClusters, workers_of
 from sluice.engine.replay.planning.archived_log import ArchivedLog
@@ -38,9 +38,9 @@ from sluice.plan.window.lookup import DeletionWindows, find_open_window
 from sluice.worker.assignment import ArchiveReading
 
 if TYPE_CHECKING:
-    from sluice.archive.catalog import Catalog, PartitionExtent
+    from sluice.archive.catalog.offsets_and_chunks import Catalog, PartitionExtent
+    from sluice.archive.format.summaries import ArchivedTopic
     from sluice.archive.repository import ArchiveRepository
-    from sluice.archive.summaries import ArchivedTopic
 
 _DENIED_SECONDS: Final = 60.0
 _BEHIND_SECONDS: Final = 10.0

@@ -21,7 +21,7 @@ from sluice.journal.audit import AuditLog
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.approval import broken_glass, read_approvals
+from sluice.plan.approval.approvers import broken_glass, read_approvals
 from sluice.plan.replay.planning.target import destination_cluster, origin_prefix
 from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
 from sluice.plan.replay.suspend_resume_cancel import ControlAct, find_control_entry, pace_digest

@@ -17,9 +17,9 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import name_cluster_in_errors
 from sluice.kafka.feature_support import require_support
 from sluice.manifests.workers import SOURCE_FOLDER, TARGET_FOLDER
+from sluice.plan.external_kafka.required_requests import REPLAY_SOURCES
 from sluice.plan.replay.planning.target import commits_in_target, destination_cluster, is_cross_cluster
 from sluice.plan.replay.planning.topics import extra_read_topics, watched_group, written_topics
-from sluice.plan.required_kafka_requests import REPLAY_SOURCES
 
 
 def worker_clusters(job: ReplayJob) -> tuple[WorkerCluster, ...]:

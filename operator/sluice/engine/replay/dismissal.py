@@ -37,8 +37,8 @@ from sluice.plan.restore.replays_with_old_offsets import (
     explain_previous_positions,
     has_offset_bound,
 )
-from sluice.plan.stored_warnings import with_warnings
 from sluice.plan.times import format_time
+from sluice.plan.warnings.stored_warnings import with_warnings
 
 _RETRY_SECONDS: Final = 5.0
 

@@ -37,11 +37,11 @@ from sluice.plan.replay.progress import (
 from sluice.plan.replay.recreated_topics import explain_recreated_source, explain_recreated_target, written_topic_ids
 from sluice.plan.replay.status_messages import ReplayReport
 from sluice.plan.replay.suspend_resume_cancel import wanted_state
-from sluice.plan.stored_warnings import (
+from sluice.plan.times import format_time
+from sluice.plan.warnings.stored_warnings import (
     find_warnings,
 )
-from sluice.plan.times import format_time
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 
 logger = logging.getLogger(__name__)
 

@@ -66,11 +66,11 @@ from sluice.plan.replay.status_messages import (
     report_suspended_copy,
 )
 from sluice.plan.replay.suspend_resume_cancel import wanted_state
-from sluice.plan.stored_warnings import (
+from sluice.plan.times import format_time
+from sluice.plan.warnings.stored_warnings import (
     add_warnings,
 )
-from sluice.plan.times import format_time
-from sluice.plan.warning_codes import list_texts
+from sluice.plan.warnings.warning_codes import list_texts
 from sluice.worker.assignment import KafkaAccesses
 
 logger = logging.getLogger(__name__)

@@ -53,10 +53,10 @@ from sluice.plan.replay.recreated_topics import name_sources
 from sluice.plan.replay.state_machine import ReplayState
 from sluice.plan.replay.status_messages import ReplayReport, describe_plan, report_refused
 from sluice.plan.replay.suspend_resume_cancel import wanted_state
-from sluice.plan.stored_warnings import (
+from sluice.plan.times import format_time
+from sluice.plan.warnings.stored_warnings import (
     add_warnings,
 )
-from sluice.plan.times import format_time
 from sluice.schema.schema import Schemas
 
 _GROUP_RETRY_SECONDS: Final = 5.0

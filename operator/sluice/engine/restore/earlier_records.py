@@ -9,9 +9,9 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing
 from typing import Final
 
-from sluice.archive.catalog import Catalog
+from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError
-from sluice.archive.summaries import ArchivedTopic, CommitSummary, cover_commits
+from sluice.archive.format.summaries import ArchivedTopic, CommitSummary, cover_commits
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.plan.archive.commits import GapCause
 from sluice.plan.restore import earlier_records

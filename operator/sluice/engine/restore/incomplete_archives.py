@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 from sluice.api.objects import Archive
 from sluice.api.restore import RestoreFrom
-from sluice.archive.chain import commit_name
 from sluice.archive.errors import ArchiveError
+from sluice.archive.format.chain import commit_name
+from sluice.archive.reading.tails import find_damaged_pack, include_readable_tail
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.tails import find_damaged_pack, include_readable_tail
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.plan.archive.incomplete_archives import describe_point_age
 from sluice.plan.restore.frozen_plan import NumberedPoint

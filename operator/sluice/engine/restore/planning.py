@@ -11,9 +11,9 @@ from sluice.api.base import REQUESTED_BY
 from sluice.api.body import status_of
 from sluice.api.objects import Archive, Cluster, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
-from sluice.archive.catalog import Catalog
+from sluice.archive.catalog.offsets_and_chunks import Catalog
+from sluice.archive.reading.tails import find_unaffected_point
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.tails import find_unaffected_point
 from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.disks import check_room
 from sluice.engine.restore.earlier_records import find_earlier_records
@@ -26,7 +26,7 @@ from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.topic_policies import approvals_for, find_at_most_once_topics
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
-from sluice.plan.approval import decide_approval
+from sluice.plan.approval.approvers import decide_approval
 from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.archive.incomplete_archives import REPEAT_REQUESTS
 from sluice.plan.archive.open_transaction_delays import refer_to_unaffected_point

@@ -9,9 +9,9 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from sluice.api.restore import RestoreFrom
-from sluice.archive.catalog import Catalog, PartitionExtent
+from sluice.archive.catalog.offsets_and_chunks import Catalog, PartitionExtent
+from sluice.archive.catalog.points import assess_topic
 from sluice.archive.errors import ArchiveError, DamagedArchiveError
-from sluice.archive.points import assess_topic
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.restore.step import JOURNAL, RestorePass
 from sluice.engine.runtime.errors import WaitingError

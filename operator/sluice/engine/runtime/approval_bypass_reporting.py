@@ -8,7 +8,7 @@ from sluice.api.objects import AnyResource
 from sluice.api.reasons import Reason
 from sluice.api.replay_approval import ReplayApproval
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.approval import describe_broken_glass
+from sluice.plan.approval.approvers import describe_broken_glass
 
 logger = logging.getLogger(__name__)
 

@@ -13,7 +13,7 @@ from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import DeletedRecords
+from sluice.plan.records.offset_at_time import DeletedRecords
 
 logger = logging.getLogger(__name__)
 

@@ -16,14 +16,14 @@ from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, InvalidSpecError, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.archive import errors
-from sluice.archive.access import ArchiveAccess
-from sluice.archive.chain import commit_name
-from sluice.archive.identity import is_unfinished, read_identity
-from sluice.archive.polling import poll_archive
+from sluice.archive.format.chain import commit_name
+from sluice.archive.keys.access import ArchiveAccess
+from sluice.archive.keys.root_keys import RootKey, VaultAddress
+from sluice.archive.keys.undecryptable_objects import select_numbered
+from sluice.archive.reading.polling import poll_archive
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import RootKey, VaultAddress
-from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store
-from sluice.archive.undecryptable_objects import select_numbered
+from sluice.archive.store.identity import is_unfinished, read_identity
+from sluice.archive.store.interface import BucketAddress, BucketLock, ObjectStore, open_store
 from sluice.engine.runtime.errors import WaitingError
 from sluice.plan.archive.bucket_urls import may_get_identity
 from sluice.plan.archive.expiry import find_keep_in_force

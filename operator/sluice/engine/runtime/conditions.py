@@ -16,8 +16,8 @@ from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.measurements import UNCHECKED, clear_measured_fields, list_unmeasured
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ConflictError, NotFoundError
+from sluice.plan.admission.spec_mistakes import describe_stored_mistakes
 from sluice.plan.problem import Problem
-from sluice.plan.spec_mistakes import describe_stored_mistakes
 from sluice.plan.times import format_time as format_time
 
 _TRIES: Final = 5

@@ -14,9 +14,9 @@ from sluice.engine.runtime.bulk import call_each, get_readable_parts
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of, namespace_stays
 from sluice.engine.runtime.reconciler import Context
+from sluice.plan.approval.topic_policy import restricts_replays
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.renames import describe_grace, is_tracked_by_argo_cd
-from sluice.plan.topic_policy import restricts_replays
 from sluice.plan.user.renames import has_open_revocation
 
 _SHARE_OF_TIME_LEFT: Final = 0.8

@@ -6,7 +6,7 @@ from sluice.api.objects import Cluster
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.broker_settings import read_broker_settings
-from sluice.plan.cluster.settings_in_effect import explain_waiting_topics
+from sluice.plan.cluster.config.settings_in_effect import explain_waiting_topics
 from sluice.plan.kafka_types import ClusterDescription
 
 

@@ -36,8 +36,8 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.tokens import OAUTHBEARER
 from sluice.kube.certificate_blocks import only_certificates
 from sluice.kube.client import Kube
-from sluice.plan.cluster.spec_brokers import read_spec_brokers
-from sluice.plan.cluster.starting_brokers import StartingBrokers
+from sluice.plan.cluster.nodes.spec_brokers import read_spec_brokers
+from sluice.plan.cluster.pods.starting_brokers import StartingBrokers
 from sluice.plan.ownership import allows_namespace, find_meant_cluster
 from sluice.plan.read_only import is_read_only
 from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore

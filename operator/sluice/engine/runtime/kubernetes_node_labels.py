@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
-from sluice.plan.cluster.kubernetes_nodes import Machine, parse_machine
+from sluice.plan.cluster.nodes.kubernetes_nodes import Machine, parse_machine
 
 MAX_AGE: Final = timedelta(minutes=10)
 _MIN_AGE: Final = timedelta(seconds=10)

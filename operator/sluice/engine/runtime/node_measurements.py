@@ -11,8 +11,8 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import KubeError
 from sluice.manifests import labels, names
 from sluice.observability.metrics import Labels
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.pod_health import pod_health
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.pods.pod_health import pod_health
 
 _LOG = logging.getLogger(__name__)
 

@@ -12,9 +12,9 @@ from sluice.api.body import spec_of, status_of
 from sluice.api.objects import Cluster, InvalidSpecError, Key, key_of, parse
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.approval import approvals_needed, policy_approvals
+from sluice.plan.approval.approvers import approvals_needed, policy_approvals
+from sluice.plan.approval.topic_policy import TopicPolicy, list_orphaned_policies, list_policies, read_policy
 from sluice.plan.ownership import find_owners
-from sluice.plan.topic_policy import TopicPolicy, list_orphaned_policies, list_policies, read_policy
 
 _KINDS: Final = ("Topic", "DeletedTopic")
 

@@ -11,7 +11,7 @@ from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.engine.runtime.topic_policies import approvals_for
 from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.journal.audit_entries import AuditEntry, AuditFact
-from sluice.plan.approval import ApprovalRuling, RecordedGlassBreak, decide_approval, read_recorded_glass
+from sluice.plan.approval.approvers import ApprovalRuling, RecordedGlassBreak, decide_approval, read_recorded_glass
 from sluice.plan.restore.frozen_plan import RESTORE
 from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.opening import name_promotion

@@ -6,9 +6,9 @@ from dataclasses import replace
 from datetime import timedelta
 
 from sluice.api.objects import Archive
-from sluice.archive.chain import parse_commit_name
 from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.root_keys import SecretRootKey
+from sluice.archive.format.chain import parse_commit_name
+from sluice.archive.keys.root_keys import SecretRootKey
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.standby.approvals import count_needed_approvals

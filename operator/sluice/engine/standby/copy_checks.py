@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final
 
-from sluice.archive.chunk_walk import DamagedOffsets
+from sluice.archive.catalog.chunk_walk import DamagedOffsets
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.standby.key_removal import KeyRemovalProgress
 

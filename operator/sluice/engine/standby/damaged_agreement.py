@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from sluice.api.reasons import Reason
 from sluice.archive.errors import NameTakenError
-from sluice.archive.handovers import DamagedHandoverError
+from sluice.archive.format.handovers import DamagedHandoverError
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.runtime.errors import ChangedError

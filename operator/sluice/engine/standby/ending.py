@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from sluice.api.restore import RestoreStatus
 from sluice.api.standby import PromotionMode, StandbyState
-from sluice.archive.catalog import Catalog
+from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.engine.restore.finishing import audit_restore_end, finish_restore
 from sluice.engine.restore.planning import read_other_ids
 from sluice.engine.restore.step import RestorePass, block_restore

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Final
 
-from sluice.archive.catalog import Catalog
+from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.archive.errors import DamagedArchiveError
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.standby.needed_input import NeededStarts, find_needed_starts

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from sluice.api.reasons import Reason
-from sluice.archive.summaries import CommitSummary, cover_commits
+from sluice.archive.format.summaries import CommitSummary, cover_commits
 from sluice.engine.standby.fill_ranges import read_needed_starts
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.vanished_groups import find_vanished_groups, read_sound_point

@@ -24,7 +24,7 @@ from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.engine.standby.topics import list_remaining_copies
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
-from sluice.plan.approval import ApprovalRuling
+from sluice.plan.approval.approvers import ApprovalRuling
 from sluice.plan.restore.status_messages import RestoreReport, report_interruption
 from sluice.plan.standby.description import list_left_behind_in_opening
 from sluice.plan.standby.handover import HandoverStage

@@ -8,10 +8,10 @@ from contextlib import aclosing
 from datetime import timedelta
 from typing import Final, NamedTuple
 
-from sluice.archive.catalog import OffsetRanges
-from sluice.archive.chunk_walk import DamagedOffsets
+from sluice.archive.catalog.chunk_walk import DamagedOffsets
+from sluice.archive.catalog.offsets_and_chunks import OffsetRanges
+from sluice.archive.catalog.points import assess_topic
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.points import assess_topic
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.standby.copy_checks import TURN_SECONDS, RefillVerification
 from sluice.engine.standby.fill_ranges import read_needed_starts

@@ -15,7 +15,7 @@ from sluice.engine.restore.targets import (
 )
 from sluice.engine.standby.step import StandbyPass
 from sluice.plan.erasure.compaction_settings import LOWERED
-from sluice.plan.internal_topic_settings import IN_SYNC
+from sluice.plan.external_kafka.internal_topic_settings import IN_SYNC
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.restore.targets import warn_of_settings
 from sluice.plan.standby.record import KeyRemoval, StandbyTopic

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sluice.api.reasons import Reason
-from sluice.archive.tails import include_readable_tail
+from sluice.archive.reading.tails import include_readable_tail
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.plan.standby.record import ApprovedPromotion, StandbyRecord

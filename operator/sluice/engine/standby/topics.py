@@ -37,7 +37,7 @@ from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
 from sluice.plan.archive.application_topics import list_state_topics
 from sluice.plan.archive.commits import ArchiveCommit, TopicAtPoint
 from sluice.plan.erasure.compaction_settings import undo_erasure_settings
-from sluice.plan.internal_topic_settings import IN_SYNC, count_in_sync
+from sluice.plan.external_kafka.internal_topic_settings import IN_SYNC, count_in_sync
 from sluice.plan.kafka_types import NewTopic, TopicDescription, TopicPartition, list_leaderless
 from sluice.plan.restore import targets
 from sluice.plan.standby import refill_obstacles

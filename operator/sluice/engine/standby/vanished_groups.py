@@ -6,9 +6,9 @@ from collections.abc import Callable
 from contextlib import aclosing, suppress
 from typing import Final
 
-from sluice.archive.catalog import Catalog
+from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.summaries import cover_commits
+from sluice.archive.format.summaries import cover_commits
 from sluice.engine.standby.step import StandbyPass
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.archive.commits import GapCause, PartitionId, RestorePoint

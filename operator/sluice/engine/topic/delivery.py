@@ -24,8 +24,8 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.observability.metrics import Labels
-from sluice.plan.cluster.spec_brokers import count_spec_brokers
-from sluice.plan.internal_topic_settings import IN_SYNC, UNCLEAN
+from sluice.plan.cluster.nodes.spec_brokers import count_spec_brokers
+from sluice.plan.external_kafka.internal_topic_settings import IN_SYNC, UNCLEAN
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.text import format_count
 from sluice.plan.topic.delivery import REPLICATED, assess_replication, assess_writers

@@ -21,9 +21,9 @@ from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, ResultsByKey
 from sluice.kafka.feature_support import find_support_error
+from sluice.plan.external_kafka.required_requests import READING_SETTINGS
 from sluice.plan.hold.steps import has_empty_policy
 from sluice.plan.kafka_types import ClusterDescription, ConfigValue, Reassignment, TopicDescription, TopicPartition
-from sluice.plan.required_kafka_requests import READING_SETTINGS
 from sluice.plan.settings.temporary_topic_overrides import OF_PRIMARY_HOLD, OF_UNKNOWN_HOLD, Override
 from sluice.plan.stored_standby_status import get_standby_status
 from sluice.plan.topic.adoption import explain_protected_topic, previous_size

@@ -25,7 +25,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
-from sluice.plan.cluster.spec_brokers import list_leaving_nodes
+from sluice.plan.cluster.nodes.spec_brokers import list_leaving_nodes
 from sluice.plan.kafka_types import Broker, ClusterDescription, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.disk_limit import DiskSizes, limit_percent, measure_disks, place_where_room

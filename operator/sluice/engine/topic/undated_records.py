@@ -8,7 +8,7 @@ from functools import partial
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.offset_at_time import TimestampReader, find_deletion_limits
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.offset_at_time import is_dated
+from sluice.plan.records.offset_at_time import is_dated
 from sluice.plan.topic.shorter_retention_effect import Positions
 from sluice.plan.topic.until_consumed import Backlog, plan_trim
 

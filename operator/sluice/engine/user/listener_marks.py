@@ -20,8 +20,8 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.renames import follow_rename, list_other_names
 from sluice.engine.user.step_values import UserWork
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.cluster.open_listener_admission import FORBIDDEN
-from sluice.plan.cluster.open_listener_support import explain_missing_support
+from sluice.plan.cluster.listeners.open_listener_admission import FORBIDDEN
+from sluice.plan.cluster.listeners.open_listener_support import explain_missing_support
 from sluice.plan.problem import Problem
 from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
 from sluice.plan.text import name_items

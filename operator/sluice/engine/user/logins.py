@@ -34,7 +34,7 @@ from sluice.engine.user.secret import (
 from sluice.engine.user.step_values import CredentialsStrategy, UserWork
 from sluice.engine.user.user_provided_password import REREAD_SECONDS
 from sluice.manifests.client_config import ClientAccess
-from sluice.plan.certificates import why_renew
+from sluice.plan.cluster.keys.certificates import why_renew
 from sluice.plan.text import name_items
 from sluice.plan.times import describe_duration
 from sluice.plan.user import old_login_removal, rotation, user_provided_password

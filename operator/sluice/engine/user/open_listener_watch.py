@@ -17,8 +17,8 @@ from sluice.engine.user.broker_propagation_check import LoginBrokers
 from sluice.engine.user.listener_marks import find_listener_user, list_kept_listeners, remove_forbidden_marks
 from sluice.engine.user.unused_periods import UnusedPeriods
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.cluster.closed_listeners import explain_closed_listener, is_served_to_clients
-from sluice.plan.cluster.open_listener_admission import FORBIDDEN
+from sluice.plan.cluster.listeners.closed_listeners import explain_closed_listener, is_served_to_clients
+from sluice.plan.cluster.listeners.open_listener_admission import FORBIDDEN
 from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
 from sluice.plan.user.listener_marks import ListenerMark, listener_use_principal, marks_in
 from sluice.plan.user.old_login_removal import to_minute

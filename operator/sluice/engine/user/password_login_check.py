@@ -24,7 +24,7 @@ from sluice.engine.user.step_values import UserWork
 from sluice.kafka.errors import NOT_ACCEPTED, KafkaError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.errors import KubeError
-from sluice.plan.cluster.listeners import find_listener_status, listener_for
+from sluice.plan.cluster.listeners.listener_choice import find_listener_status, listener_for
 from sluice.plan.user.external_rotation import ABSENT, principals_of
 from sluice.plan.user.scram import SCRAM, is_set_by_sluice
 

@@ -57,7 +57,7 @@ from sluice.engine.user.user_provided_password import REREAD_SECONDS, read_own_p
 from sluice.journal.restore_record import RestoreRecords, RestoreStage
 from sluice.kafka.principal_names import own_names
 from sluice.kube.errors import KubeError
-from sluice.plan.cluster.listeners import listener_problem
+from sluice.plan.cluster.listeners.listener_choice import listener_problem
 from sluice.plan.ownership import find_owners
 from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy, explain_refused_external

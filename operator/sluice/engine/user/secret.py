@@ -45,8 +45,8 @@ from sluice.manifests.client_config import (
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.strimzi_objects import belongs_to_strimzi
 from sluice.manifests.tokens import token_file
-from sluice.plan.certificates import CertificateFacts, renewal_time, why_renew
-from sluice.plan.cluster.listeners import find_listener_status, listener_at, listener_for
+from sluice.plan.cluster.keys.certificates import CertificateFacts, renewal_time, why_renew
+from sluice.plan.cluster.listeners.listener_choice import find_listener_status, listener_at, listener_for
 from sluice.plan.user.acl_and_quota_changes import user_name
 from sluice.plan.user.adoption import SecretOrigin
 from sluice.plan.user.renames import original_name

@@ -21,7 +21,7 @@ from sluice.engine.user.acls_and_quotas import release_subjects
 from sluice.engine.user.logins import read_issued_login
 from sluice.engine.user.step_values import UserWork
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.cluster.listeners import listener_for
+from sluice.plan.cluster.listeners.listener_choice import listener_for
 from sluice.plan.problem import Problem
 from sluice.plan.user import tokens
 from sluice.plan.user.acl_and_quota_changes import user_name

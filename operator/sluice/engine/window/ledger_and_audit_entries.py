@@ -18,9 +18,9 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.kafka.admin.groups import Positions
 from sluice.kafka.feature_support import find_support_error
+from sluice.plan.external_kafka.required_requests import OWN_TOPICS
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.replay.planning.waiting_groups import omit_waiting_groups
-from sluice.plan.required_kafka_requests import OWN_TOPICS
 from sluice.plan.times import format_time
 from sluice.plan.window.group_offsets import (
     expired_offsets,

@@ -10,10 +10,10 @@ from sluice.engine.runtime.serving_brokers import list_serving_brokers
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError, KafkaUnreachableError, ResultsByKey
 from sluice.kafka.feature_support import find_support_error
-from sluice.plan.external_kafka_capabilities import explain_ignored_acls
+from sluice.plan.external_kafka.capabilities import explain_ignored_acls
+from sluice.plan.external_kafka.required_requests import READING_SETTINGS
 from sluice.plan.hold.deny_acls import EVERYBODY
 from sluice.plan.kafka_types import ConfigValue, TopicDescription, TopicPartition
-from sluice.plan.required_kafka_requests import READING_SETTINGS
 from sluice.plan.window.write_block_and_settings import KEYS, WindowAcls
 
 

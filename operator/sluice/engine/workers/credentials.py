@@ -43,7 +43,7 @@ from sluice.observability.tracing import TRACE_FILES
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.acl_and_quota_changes import principal
 from sluice.plan.user.acl_lockout import SETTING
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 from sluice.plan.workers import access_warnings
 from sluice.plan.workers.logins import WatchedGroup, WorkerLogin, generation_of
 

@@ -21,8 +21,8 @@ from sluice.kafka.tokens import RenewedToken, write_token_files
 from sluice.kube.pki import KeyPair
 from sluice.manifests import names
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.cluster.listeners import choose_worker_listener, find_listener_status
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.cluster.listeners.listener_choice import choose_worker_listener, find_listener_status
+from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.plan.workers import access_warnings
 from sluice.worker.assignment import KafkaAccess, KafkaAccesses
 

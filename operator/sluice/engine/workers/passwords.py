@@ -20,7 +20,7 @@ from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.workers import CREDENTIALS_SINCE
 from sluice.plan.user.acl_and_quota_changes import principal
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.plan.workers import access_warnings
 from sluice.plan.workers.logins import (
     WorkerLogin,

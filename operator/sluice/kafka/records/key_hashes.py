@@ -13,7 +13,7 @@ from sluice.api.choices import Partitioner
 from sluice.kafka.records.codec import Ints
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.key_partition import FNV_BASIS, FNV_PRIME, hash_fnv1a
-from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.records.key_partitioning import KeyPlacement
 
 _HASHED_TOGETHER: Final = 256
 """Bytes of a key; longer ones, which are rare, are hashed one by one."""

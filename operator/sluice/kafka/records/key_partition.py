@@ -8,7 +8,7 @@ from typing import Final
 from kafka.partitioner.default import murmur2
 
 from sluice.api.choices import Partitioner
-from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.records.key_partitioning import KeyPlacement
 
 FNV_BASIS: Final = 0x811C9DC5
 FNV_PRIME: Final = 0x01000193

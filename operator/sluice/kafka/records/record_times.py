@@ -16,7 +16,7 @@ from typing import Final
 from sluice.kafka.record_errors import ReplayError
 from sluice.kafka.records.batch import HEADER_BYTES, RecordBatch, split_batches
 from sluice.kafka.records.compression import decompress
-from sluice.plan.offset_at_time import RecordTimes, is_dated
+from sluice.plan.records.offset_at_time import RecordTimes, is_dated
 
 _MOST_UNPACKED: Final = 8 * 1024 * 1024
 """Bytes of one batch without its compression. Of a larger one only the header counts."""

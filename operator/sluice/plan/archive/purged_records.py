@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from sluice.plan.streams_applications import list_possible_owners
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 MOST_DROPPED_POINTS: Final = 5
 """After so many in a row, points are kept with gaps until one is whole, so that one application can't stop them all."""

@@ -12,11 +12,11 @@ from sluice.api.body import Body, labels_of
 from sluice.api.kubernetes import LabelSelector
 from sluice.api.objects import Archive, Cluster, key_of
 from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
+from sluice.plan.approval.topic_policy import TopicPolicy
 from sluice.plan.archive.internal_topics import INTERNAL_TOPICS
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace, find_owners, name_in_kafka
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.topic_policy import TopicPolicy
 
 SELECTOR_OPERATORS: Final = ("In", "NotIn", "Exists", "DoesNotExist")
 _WAS_LEFT_OUT: Final = (

@@ -13,7 +13,7 @@ from sluice.api.replay_pace import LagHold, Pace
 from sluice.plan.backpressure.group_rates import LONGEST_GAP, LONGEST_WINDOW, GroupRates
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.text import name_items
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _SHORTEST: Final = timedelta(seconds=5)
 """Least time between two counts that are compared. A ReplayJob's progress is about two seconds old."""

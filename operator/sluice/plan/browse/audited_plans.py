@@ -12,8 +12,8 @@ from sluice.api.replay_rewind import RewindStatus
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import Promotion, PromotionMode
+from sluice.plan.approval.plan_description import PlanFact
 from sluice.plan.erasure.description import describe_erasure_plan
-from sluice.plan.plan_description import PlanFact
 from sluice.plan.replay.description.copy_and_redrive import describe_copy_or_redrive
 from sluice.plan.replay.description.request import describe_source_cluster
 from sluice.plan.replay.description.rewind import describe_approval_scope, describe_rewind_plan

@@ -16,7 +16,7 @@ from statistics import median_low
 from typing import Any, Final, Literal, NamedTuple
 
 from sluice.plan.browse.replay_outcomes import ReplayOutcome
-from sluice.plan.offset_at_time import RecordTimes
+from sluice.plan.records.offset_at_time import RecordTimes
 from sluice.plan.times import FIRST_TIME, format_rfc3339
 
 DAY_MS: Final = 86_400_000

@@ -19,11 +19,11 @@ from sluice.api.listener import Listener, ListenerType
 from sluice.api.reading import read
 from sluice.manifests.names import SUPERVISOR_PORT
 from sluice.manifests.strimzi_objects import POD_SELECTOR_LABEL
-from sluice.plan.cluster.broker_config import list_low_replication
-from sluice.plan.cluster.claim_settings import list_metadata_conflicts
-from sluice.plan.cluster.spec_brokers import count_spec_brokers
-from sluice.plan.cluster.volume_limits import list_limit_conflicts
-from sluice.plan.cluster.volumes import quantity_bytes
+from sluice.plan.cluster.config.broker_config import list_low_replication
+from sluice.plan.cluster.nodes.spec_brokers import count_spec_brokers
+from sluice.plan.cluster.storage.claim_settings import list_metadata_conflicts
+from sluice.plan.cluster.storage.volume_limits import list_limit_conflicts
+from sluice.plan.cluster.storage.volumes import quantity_bytes
 from sluice.plan.tenant.prefixes import describe_overlaps
 
 BESIDE_HEAP: Final = 128 * 2**20

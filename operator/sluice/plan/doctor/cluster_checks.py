@@ -16,8 +16,8 @@ from sluice.api.objects import Key, is_paused, key_of
 from sluice.api.placement import Transfer
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
-from sluice.plan.cluster.kafka_container_status import lacks_sidecars
-from sluice.plan.cluster.setting_names import find_misplaced_settings, warn_of_unknown_settings
+from sluice.plan.cluster.config.setting_names import find_misplaced_settings, warn_of_unknown_settings
+from sluice.plan.cluster.nodes.kafka_container_status import lacks_sidecars
 from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time, sort_findings
 from sluice.plan.doctor.leftover_data import diagnose_leftover_data

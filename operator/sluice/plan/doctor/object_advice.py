@@ -606,8 +606,8 @@ def _diagnose_disks(body: Body, key: Key, *, can_grow: bool) -> Iterator[DoctorF
 
 def _diagnose_filling_disk(body: Body, key: Key, disk: BrokerStorage, *, can_grow: bool) -> DoctorFinding:
     # Late: they load the models of a cluster's spec, which most commands don't need.
-    from sluice.plan.cluster.disk_forecast import warn_of_full_disk
-    from sluice.plan.cluster.volume_limits import read_pool
+    from sluice.plan.cluster.storage.disk_forecast import warn_of_full_disk
+    from sluice.plan.cluster.storage.volume_limits import read_pool
 
     pool = read_pool(body, disk.broker)
     grow_to = pool.storage.grow_to if pool else None

@@ -11,7 +11,7 @@ from sluice.api.body import Body, spec_of, status_of
 from sluice.api.objects import Key
 from sluice.manifests import labels
 from sluice.plan.cluster.failover.lost_kubernetes_nodes import describe_lost_machines, volume_machine_labels
-from sluice.plan.cluster.failover.termination_message import DiskTrouble, termination_message
+from sluice.plan.cluster.nodes.termination_message import DiskTrouble, termination_message
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time
 from sluice.plan.pod_start_problems import has_ended
 from sluice.plan.text import format_occurrences

@@ -8,8 +8,8 @@ from sluice.api.base import ConditionType
 from sluice.api.body import Body, labels_of, status_of
 from sluice.api.objects import key_of
 from sluice.manifests import labels
-from sluice.plan.cluster.kubernetes_nodes import parse_machine
-from sluice.plan.cluster.zone_spread import ZONE_LABEL, NodePlace, assess_quorum
+from sluice.plan.cluster.nodes.kubernetes_nodes import parse_machine
+from sluice.plan.cluster.nodes.zone_spread import ZONE_LABEL, NodePlace, assess_quorum
 from sluice.plan.doctor.finding import DoctorFinding
 from sluice.plan.doctor.object_advice import ADVICE, format_command
 

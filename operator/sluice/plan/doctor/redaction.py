@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from sluice.api.objects import KINDS
 from sluice.api.record_text import nested_record_texts
-from sluice.plan.record_redaction import REDACTED, redact_record_texts, strip_record_text
+from sluice.plan.records.record_redaction import REDACTED, redact_record_texts, strip_record_text
 
 _SHORTEST: Final = 6
 """Minimum length of a secret value that is searched in all texts; a shorter one would match innocent words."""

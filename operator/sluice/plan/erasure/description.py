@@ -7,9 +7,9 @@ from typing import Final
 
 from sluice.api.erasure import ErasureMethod, ErasurePlan
 from sluice.api.objects import Erasure
+from sluice.plan.approval.plan_description import PlanDescription, PlanFact
 from sluice.plan.erasure.archives import describe_hiding
 from sluice.plan.erasure.results import describe_found_records
-from sluice.plan.plan_description import PlanDescription, PlanFact
 from sluice.plan.replay.description.request import name_cluster
 
 _METHODS: Final = {

@@ -12,9 +12,9 @@ from sluice.api.choices import DeadLetterFormat
 from sluice.api.dead_letters import REASON_HEADER, find_root_cause
 from sluice.api.group_dead_letters import DeadLetters, DeadLettersStatus
 from sluice.plan.group.lag import BatchTime, Lag, PartitionEnds
-from sluice.plan.offset_at_time import is_dated
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
-from sluice.plan.record_redaction import strip_record_text
+from sluice.plan.records.offset_at_time import is_dated
+from sluice.plan.records.record_redaction import strip_record_text
 from sluice.plan.released_messages import translate_dead_letters_message
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import format_time

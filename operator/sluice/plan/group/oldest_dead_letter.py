@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from sluice.plan.group.lag import BatchTime, PartitionEnds
-from sluice.plan.offset_at_time import RecordTimes, is_dated
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
+from sluice.plan.records.offset_at_time import RecordTimes, is_dated
 
 MOST_SEARCHED: Final = 10_000
 """Waiting offsets of a partition that are searched. Dead letters behind so many others are hardly ever older."""

@@ -11,7 +11,7 @@ from enum import StrEnum
 from typing import Final
 
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 Positions = Mapping[TopicPartition, int]
 OffsetMetadata = Mapping[TopicPartition, str]

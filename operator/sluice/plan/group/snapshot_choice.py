@@ -12,7 +12,7 @@ from sluice.plan.group.snapshot import Snapshot, is_of_consumer_group, snapshot_
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import describe_duration, format_rfc3339, to_utc
-from sluice.plan.warning_codes import WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import WarningCode, warning_sentence
 
 Reference = str | GroupSnapshotAt
 """A snapshot's name, or a group and a time."""

@@ -27,7 +27,7 @@ from sluice.plan.replay.planning.range import explain_refused_range, partition_n
 from sluice.plan.replay.planning.redrive import explain_internal_source
 from sluice.plan.replay.status_messages import ReplayReport, report_end
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 
 def explain_refused_dismissal(spec: ReplayJobSpec, topic: TopicDescription) -> str | None:

@@ -14,7 +14,7 @@ from sluice.api.replay_spec import ReplayJobSpec
 from sluice.api.replay_target import TargetSchema
 from sluice.cel.expressions import VARIABLES
 from sluice.cel.parser import CelParser
-from sluice.plan.warning_codes import WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import WarningCode, warning_sentence
 from sluice.schema.schema import Schemas
 
 CURRENT_RULES: Final = 1

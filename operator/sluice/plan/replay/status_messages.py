@@ -17,7 +17,7 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, ReplayProgress, Wanted
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.replay_plan import ReplayPlan
-from sluice.plan.approval import describe_broken_glass
+from sluice.plan.approval.approvers import describe_broken_glass
 from sluice.plan.replay.description.selection import list_filters
 from sluice.plan.replay.expression_report import count_unmatched, describe_problems, selects_unevaluated
 from sluice.plan.replay.handled_dead_letters import describe_unrecorded

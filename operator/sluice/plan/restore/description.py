@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from sluice.api.restore import RestoreFrom, RestoreStatus
-from sluice.plan.plan_description import PlanDescription, PlanFact
+from sluice.plan.approval.plan_description import PlanDescription, PlanFact
 from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.text import describe_bytes, format_count, join_some
 

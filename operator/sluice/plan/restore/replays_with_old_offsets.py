@@ -14,7 +14,7 @@ from sluice.plan.replay.planning.plan_input import milliseconds
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.text import name_items
 from sluice.plan.times import format_time
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _ANOTHER_RUN: Final = "delete this ReplayJob and apply it with another spec.runId"
 _ANOTHER_DISMISSAL: Final = "Look up the dead letters again, and give them up in a ReplayJob with a different name"

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
-from sluice.plan.internal_topic_settings import IN_SYNC
+from sluice.plan.external_kafka.internal_topic_settings import IN_SYNC
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
 from sluice.plan.restore.inherited_defaults import KEEP_ALL

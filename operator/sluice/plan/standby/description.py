@@ -7,7 +7,7 @@ from typing import Final
 
 from sluice.api.restore import RestoreFrom, RestoreStatus
 from sluice.api.standby import Promotion, PromotionMode
-from sluice.plan.plan_description import PlanDescription, PlanFact
+from sluice.plan.approval.plan_description import PlanDescription, PlanFact
 from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.opening import StandbyOpening
 from sluice.plan.standby.promotion import list_left_behind

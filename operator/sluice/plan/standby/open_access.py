@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sluice.api.capabilities import Capability, Works
 from sluice.api.objects import Cluster
-from sluice.plan.external_kafka_capabilities import explain_ignored_acls
+from sluice.plan.external_kafka.capabilities import explain_ignored_acls
 from sluice.plan.user.acl_lockout import SETTING
 
 

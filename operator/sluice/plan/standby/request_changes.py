@@ -14,7 +14,7 @@ from sluice.api.base import REQUESTED_BY
 from sluice.api.restore import RestoreFrom
 from sluice.api.standby import PromotionMode
 from sluice.manifests.names import content_hash
-from sluice.plan.approval import RecordedGlassBreak, read_recorded_glass
+from sluice.plan.approval.approvers import RecordedGlassBreak, read_recorded_glass
 from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.promotion import dump_request, find_wanted_promotion, hash_promotion, list_left_behind
 from sluice.plan.standby.record import RequestExtension, StandbyRecord

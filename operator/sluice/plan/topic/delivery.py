@@ -8,7 +8,7 @@ from typing import Final
 from sluice.api.choices import Delivery
 from sluice.api.reasons import Reason
 from sluice.api.topic_verification import WriterKind
-from sluice.plan.internal_topic_settings import IN_SYNC, UNCLEAN
+from sluice.plan.external_kafka.internal_topic_settings import IN_SYNC, UNCLEAN
 from sluice.plan.text import format_count, join_some
 from sluice.plan.topic.partitioners import DeliveryVerdict, WriterTally
 

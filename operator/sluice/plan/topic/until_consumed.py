@@ -21,7 +21,7 @@ from sluice.api.retention_status import Finding, RetentionWatch
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.offset_notices import stored_notices
 from sluice.plan.kafka_types import LogDir, TopicPartition
-from sluice.plan.offset_at_time import DeletionLimit, is_dated
+from sluice.plan.records.offset_at_time import DeletionLimit, is_dated
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import FIRST_TIME, format_time
 from sluice.plan.topic.retention_check_findings import RetentionVerdict, offsets_by_partition, update_finding

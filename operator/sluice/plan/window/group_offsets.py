@@ -11,8 +11,8 @@ from sluice.api.choices import DeletionPolicy
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.objects import DeletedTopic, Topic
 from sluice.api.replay_rewind import RESERVED_GROUPS
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.snapshot import OffsetMetadata, Positions, Snapshot
+from sluice.plan.records.commit_metadata import carry_metadata
 from sluice.plan.times import format_time
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.retention_classes import class_of

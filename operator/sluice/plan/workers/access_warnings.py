@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sluice.plan.warning_codes import WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import WarningCode, warning_sentence
 
 
 @warning_sentence(WarningCode.SHARED_CREDENTIALS)

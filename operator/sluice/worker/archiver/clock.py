@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from sluice.archive.store import read_clock_ms
+from sluice.archive.store.interface import read_clock_ms
 from sluice.plan.archive.clock_skew import MOST_SKEW_MS, describe_writer_skew
 
 _DOUBT_SECONDS: Final = 60.0

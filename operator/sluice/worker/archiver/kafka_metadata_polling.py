@@ -23,9 +23,9 @@ from sluice.plan.archive.point_metadata import select_point_metadata
 from sluice.plan.archive.reading_order import are_unchanged, order_ends
 from sluice.plan.archive.topic_defaults import find_topic_defaults
 from sluice.plan.archive.writer_full_copy_decisions import list_other_topics, select_recorded_acls
-from sluice.plan.commit_metadata import select_streams_metadata
 from sluice.plan.group_description import SHARE
 from sluice.plan.kafka_types import AclBinding, ConfigValue, TopicDescription
+from sluice.plan.records.commit_metadata import select_streams_metadata
 from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 

@@ -7,11 +7,11 @@ import json
 from functools import lru_cache
 from pathlib import Path
 
-from sluice.archive.access import ArchiveAccess
 from sluice.archive.errors import ArchiveError, BucketUnreachableError, KeyManagerUnreachableError
-from sluice.archive.maintenance import Progress, run_task
+from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import open_store
+from sluice.archive.store.interface import open_store
+from sluice.archive.upkeep.maintenance import Progress, run_task
 from sluice.worker.archiver.assignment import read_file
 from sluice.worker.errors import BadPlanError, ExitCode
 from sluice.worker.lifecycle import report_exit

@@ -24,11 +24,11 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from sluice.archive.chain import AmendmentChain, CommitChain
 from sluice.archive.erased_keys import find_erased_end, remove_erased
 from sluice.archive.errors import DamagedArchiveError, NameTakenError
-from sluice.archive.packs import PackBuilder
-from sluice.archive.store import ObjectStore, read_clock_ms
+from sluice.archive.format.chain import AmendmentChain, CommitChain
+from sluice.archive.format.packs import PackBuilder
+from sluice.archive.store.interface import ObjectStore, read_clock_ms
 from sluice.archive.transfer_window import TRANSFERS, TransferWindow
 from sluice.kafka.record_errors import CorruptBatchError, DoubtError, FencedError, RefusedError
 from sluice.kafka.records.batch import split_batches

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final, Literal, cast
 
 from sluice.archive.errors import ArchiveError, ArchiveKeyError, BucketRefusedError, BucketUnreachableError
-from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store
+from sluice.archive.store.interface import BucketAddress, BucketLock, ObjectStore, open_store
 from sluice.archive.transfer_window import TransferWindow
 from sluice.kafka.record_errors import DeniedError, DoubtError, RefusedError, ReplayError
 from sluice.kafka.settings import ConnectionSettings

@@ -11,9 +11,9 @@ from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from typing import Final
 
-from sluice.archive.chunk_walk import ChunkWalk, DamagedOffsets
+from sluice.archive.catalog.chunk_walk import ChunkWalk, DamagedOffsets
 from sluice.archive.errors import ArchiveKeyError, BucketUnreachableError, DamagedArchiveError
-from sluice.archive.packs import PackOpener
+from sluice.archive.format.packs import PackOpener
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.transfer_window import FIRST_READ_BYTES, TransferWindow
 from sluice.concurrent_tasks import run_concurrently

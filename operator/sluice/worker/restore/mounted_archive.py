@@ -7,10 +7,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from sluice.archive.access import ArchiveAccess
 from sluice.archive.errors import ArchiveError, ForeignBucketError
+from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store
+from sluice.archive.store.interface import BucketAddress, BucketLock, ObjectStore, open_store
 from sluice.worker.errors import ArchiveOutageError, BadPlanError, GaveUpError
 from sluice.worker.restore.options import ACCESS_FILE, OPTIONS_FILE, RestoreOptions
 

@@ -16,10 +16,10 @@ from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from sluice.archive.chain import amendment_name
-from sluice.archive.chunk_walk import ChunkWalk, DamagedOffsets
+from sluice.archive.catalog.chunk_walk import ChunkWalk, DamagedOffsets
 from sluice.archive.errors import ArchiveError, DamagedArchiveError
-from sluice.archive.sealing import TAG_BYTES
+from sluice.archive.format.chain import amendment_name
+from sluice.archive.keys.sealing import TAG_BYTES
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.record_errors import DoubtError
 from sluice.kafka.records.leader_epochs import UNKNOWN

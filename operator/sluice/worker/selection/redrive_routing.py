@@ -16,8 +16,8 @@ from sluice.kafka.records.codec import Ints
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
 from sluice.kafka.records.key_hashes import find_partitions
-from sluice.plan.key_partitioning import KeyPlacement
-from sluice.plan.record_redaction import quote_record_text
+from sluice.plan.records.key_partitioning import KeyPlacement
+from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSample, invalid_sample
 from sluice.plan.streams_applications import has_internal_name
 from sluice.schema.format_interface import Violation

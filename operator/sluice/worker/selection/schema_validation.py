@@ -17,7 +17,7 @@ from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import encode_header
 from sluice.kafka.records.packing import pack_batches
 from sluice.kafka.records.records import varint
-from sluice.plan.record_redaction import quote_record_text
+from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSample, invalid_sample
 from sluice.schema.format_interface import Violation
 from sluice.worker.errors import InvalidRecordError

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
-from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import InvalidSample
 from sluice.schema.format_interface import Violation
 

@@ -7,11 +7,11 @@ from contextlib import aclosing
 from operator import attrgetter
 from typing import Final
 
-from sluice.archive.catalog import Catalog
-from sluice.archive.chain import commit_name
-from sluice.archive.chunk_walk import ChunkWalk, DamagedOffsets
+from sluice.archive.catalog.chunk_walk import ChunkWalk, DamagedOffsets
+from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.summaries import cover_commits
+from sluice.archive.format.chain import commit_name
+from sluice.archive.format.summaries import cover_commits
 from sluice.plan.archive.commits import ArchiveCommit, Chunk, GapCause, PartitionId
 from sluice.worker.standby.point_limits import PointLimits
 

@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from sluice.archive.chain import commit_name
+from sluice.archive.format.chain import commit_name
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.commits import GapCause, PartitionId, RestorePoint
 from sluice.plan.archive.tails import list_tail_ends

@@ -10,10 +10,11 @@ import tempfile
 from contextlib import ExitStack
 from unittest.mock import patch
 
-from sluice.archive import access, cloud_store
 from sluice.archive.errors import ArchiveKeyError
+from sluice.archive.keys import access
+from sluice.archive.keys.root_keys import SecretRootKey
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import SecretRootKey
+from sluice.archive.store import cloud_store
 from sluice.cli.archive import bucket as cli_bucket
 from tests.simulation import processes
 from tests.simulation.bucket import MemoryBucket, MemoryVault

@@ -16,7 +16,7 @@ from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.support.archives import parse_batches
 
 with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
-    from sluice.archive.points import assess_topic
+    from sluice.archive.catalog.points import assess_topic
 
 _EXPIRY_SLACK = 4 * DAY
 """The manual: what is older than keep is gone within four days."""

@@ -15,7 +15,7 @@ from tests.simulation.subjects.archives.storage import ARCHIVE, COPIES
 from tests.support.archives import parse_batches, read_archived
 
 with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
-    from sluice.archive.points import assess_topic
+    from sluice.archive.catalog.points import assess_topic
 
 _OWN_TOPICS = ("sluice-replay-audit", "sluice-replay-ledger")
 _DAY_CLOSES = 600

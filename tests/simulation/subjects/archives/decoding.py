@@ -7,9 +7,9 @@ and an earlier result counts only for the same bytes under the same name and wit
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from sluice.archive.chain import CommitChain, commit_name
-from sluice.archive.documents import read_topic_ids
-from sluice.archive.sealing import SealedObjects
+from sluice.archive.format.chain import CommitChain, commit_name
+from sluice.archive.format.documents import read_topic_ids
+from sluice.archive.keys.sealing import SealedObjects
 
 
 def _identify_object(objects, name, data):

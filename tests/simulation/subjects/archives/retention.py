@@ -5,8 +5,8 @@ import math
 
 from sluice.api.objects import Key
 from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.identity import read_identity
-from sluice.archive.keyrings import Keyrings
+from sluice.archive.keys.keyrings import Keyrings
+from sluice.archive.store.identity import read_identity
 from tests.simulation.subject import Subject, action, to_seconds
 from tests.simulation.subjects.archives.clients import CUSTOMERS, KEYS, ORDERS
 from tests.simulation.subjects.archives.replaced_copies import check_replaced_copies

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from unittest.mock import patch
 
 from sluice.api.objects import KINDS
-from sluice.archive.keyrings import Keyrings
+from sluice.archive.keys.keyrings import Keyrings
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.clients import CUSTOMERS, VALUE_PREFIX
 from tests.simulation.subjects.archives.storage import BUCKET_SECRETS, ROOT_SECRET, VAULT_TOKEN

@@ -8,9 +8,9 @@ import random
 from unittest.mock import patch
 
 from sluice.api.objects import Key
-from sluice.archive import access
-from sluice.archive.root_keys import SecretRootKey
-from sluice.archive.verify import _Verifier
+from sluice.archive.keys import access
+from sluice.archive.keys.root_keys import SecretRootKey
+from sluice.archive.upkeep.verify import _Verifier
 from sluice.engine.runtime import archives
 from sluice.worker.archiver import maintenance, process
 from tests.simulation import processes

@@ -3,8 +3,8 @@
 import copy
 
 from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.identity import read_identity
-from sluice.archive.keyrings import Keyrings
+from sluice.archive.keys.keyrings import Keyrings
+from sluice.archive.store.identity import read_identity
 from tests.simulation.bucket import MemoryVault
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.storage import ARCHIVE

@@ -8,10 +8,10 @@ from datetime import UTC, datetime
 from unittest.mock import patch
 
 from sluice.api.objects import Key
-from sluice.archive import access
 from sluice.archive.errors import ArchiveKeyError, BucketRefusedError
+from sluice.archive.keys import access
+from sluice.archive.keys.root_keys import SecretRootKey, VaultAddress
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.root_keys import SecretRootKey, VaultAddress
 from sluice.engine.runtime import archives
 from sluice.worker.archiver import maintenance, process
 from tests.simulation import processes

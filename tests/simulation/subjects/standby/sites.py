@@ -11,7 +11,8 @@ from functools import partial
 from unittest.mock import patch
 
 from sluice.api.objects import Key
-from sluice.archive import access, cloud_store
+from sluice.archive.keys import access
+from sluice.archive.store import cloud_store
 from tests.simulation import processes
 from tests.simulation.bucket import MemoryBucket, MemoryVault
 from tests.simulation.obstacles import NO_MACHINE

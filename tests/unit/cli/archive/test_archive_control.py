@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 
 from sluice.api.objects import Key
 from sluice.archive.errors import BucketRefusedError
-from sluice.archive.root_keys import SecretRootKey
+from sluice.archive.keys.root_keys import SecretRootKey
 from sluice.cli import kubernetes
 from sluice.cli.archive import show_and_verify
 from sluice.cli.main import app

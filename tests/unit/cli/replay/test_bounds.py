@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from sluice.api.replay_range import Start
-from sluice.plan.replay_range_parsing import describe_bound_time, parse_copy_bound, parse_range_bound, parse_rewind_goal
+from sluice.plan.replay.range_parsing import describe_bound_time, parse_copy_bound, parse_range_bound, parse_rewind_goal
 
 NOW = datetime(2026, 11, 24, 12, 0, 0, 5, tzinfo=UTC)
 

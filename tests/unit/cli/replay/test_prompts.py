@@ -22,11 +22,11 @@ from sluice.cli.replay import create, prompts
 from sluice.cli.replay.flag_names import FLAG_OF_SETTING
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.kafka_types import GroupDescription, PartitionDescription, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import TimeStart
+from sluice.plan.records.offset_at_time import TimeStart
 from sluice.plan.replay.planning.target import explain_refused_target, explain_reordering
 from sluice.plan.replay.rewind.new_group_offsets import PartitionBounds, RewindInput, plan_rewind
 from sluice.plan.replay.rewind.plan_status import rewind_status
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 
 NOW = datetime(2026, 11, 24, tzinfo=UTC)
 COPY = "replay create back -n n --cluster demo --source sales --target copy --from"

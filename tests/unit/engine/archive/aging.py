@@ -6,11 +6,11 @@ from contextlib import suppress
 from datetime import timedelta
 
 from sluice.api.objects import Key
-from sluice.archive.access import ArchiveAccess
-from sluice.archive.maintenance import run_task
+from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import BucketLock
-from sluice.archive.verify import verify_archive
+from sluice.archive.store.interface import BucketLock
+from sluice.archive.upkeep.maintenance import run_task
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.erasure.reconciler import ErasureReconciler
 from sluice.engine.topic.reconciler import TopicReconciler

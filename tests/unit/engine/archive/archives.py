@@ -6,9 +6,9 @@ from dataclasses import replace
 from datetime import timedelta
 
 from sluice.api.objects import Key
-from sluice.archive.access import ArchiveAccess
-from sluice.archive.maintenance import run_task
+from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
+from sluice.archive.upkeep.maintenance import run_task
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.archive.commits import ArchiveCommit, RestorePoint

@@ -7,10 +7,10 @@ import pytest
 
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import BucketUnreachableError
-from sluice.archive.packs import PackBuilder
+from sluice.archive.format.packs import PackBuilder
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.manifests.archive_reader_secrets import AMENDMENTS, ARCHIVE_ID, WORKER_JOB
-from sluice.plan.approval import APPROVED_BY
+from sluice.plan.approval.approvers import APPROVED_BY
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.archive.reencryption_schedule import KeyRequest, parse_key_request

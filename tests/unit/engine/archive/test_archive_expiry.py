@@ -9,7 +9,7 @@ import pytest
 
 from sluice.api.retention_hold import RetentionHoldSpec
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.packs import PackBuilder
+from sluice.archive.format.packs import PackBuilder
 from sluice.engine.archive import expiry
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.hold.reconciler import RetentionHoldReconciler

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from sluice.archive.errors import BucketRefusedError, BucketUnreachableError, RetentionPolicyError
-from sluice.archive.store import DAY_MS
+from sluice.archive.store.interface import DAY_MS
 from sluice.plan.archive.commits import DamagedCopy
 from tests.simulation.bucket import MemoryStore
 from tests.unit.engine.archive.aging import ARCHIVE, LOCKED, commit, go_on, open_archive, pass_days, start_archive

@@ -5,10 +5,10 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive import locked_commits
-from sluice.archive.chain import commit_name
 from sluice.archive.errors import BucketRefusedError
-from sluice.archive.store import BucketLock
+from sluice.archive.format.chain import commit_name
+from sluice.archive.store.interface import BucketLock
+from sluice.archive.upkeep import locked_commits
 from sluice.plan.archive.reencryption_schedule import promise_unreadable
 from tests.unit.engine.archive.aging import (
     ARCHIVE,

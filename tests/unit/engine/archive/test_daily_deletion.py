@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive import batch_deletion
+from sluice.archive.store import batch_deletion
 from sluice.engine.archive import expired_object_deletion
 from tests.unit.engine.archive.aging import (
     ARCHIVE,

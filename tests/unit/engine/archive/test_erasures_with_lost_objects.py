@@ -2,9 +2,9 @@
 
 import pytest
 
-from sluice.archive.chain import commit_name
+from sluice.archive.catalog.unreadable_chunks import UnreadableObjects
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.unreadable_chunks import UnreadableObjects
+from sluice.archive.format.chain import commit_name
 from sluice.plan.archive.commits import KeyId
 from tests.support.archives import read_archived
 from tests.unit.engine.archive.aging import (

@@ -7,9 +7,9 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.objects import Key
-from sluice.archive import replay_read_grants
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.replay_read_grants import ArchiveGrant, WantedRanges
+from sluice.archive.reading import replay_read_grants
+from sluice.archive.reading.replay_read_grants import ArchiveGrant, WantedRanges
 from sluice.engine.archive.grants import GrantKeeper, withdraw_grants
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.workers.credentials import revoke_workers

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sluice.api.reasons import Reason
-from sluice.archive import object_lock_extension
+from sluice.archive.upkeep import object_lock_extension
 from sluice.engine.archive import locks
 from sluice.engine.runtime.conditions import write_paused
 from sluice.plan.archive.locks import choose_term_of_held

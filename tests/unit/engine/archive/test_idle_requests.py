@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive.chain import amendment_name, commit_name
+from sluice.archive.format.chain import amendment_name, commit_name
 from sluice.plan.archive.amendments import NewTimeline
 from tests.unit.engine.archive.archives import VAULT, commit, fail, go_on, open_bucket, read_topics
 

@@ -2,7 +2,7 @@
 
 from datetime import timedelta
 
-from sluice.archive.store import DAY_MS
+from sluice.archive.store.interface import DAY_MS
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from tests.unit.engine.world import CLUSTER, World
 

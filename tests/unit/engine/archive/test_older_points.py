@@ -4,8 +4,8 @@ from datetime import datetime, timedelta
 
 import pytest
 
+from sluice.archive.catalog.points import assess_topic
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.points import assess_topic
 from sluice.archive.repository import ArchiveRepository
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import PartitionId

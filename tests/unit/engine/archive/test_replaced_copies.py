@@ -6,10 +6,10 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive import replacement_chunk_lists
-from sluice.archive.chain import AmendmentChain
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.reencryption import remove_erased_records
+from sluice.archive.format import replacement_chunk_lists
+from sluice.archive.format.chain import AmendmentChain
+from sluice.archive.upkeep.reencryption import remove_erased_records
 from sluice.engine.erasure.archives import _list_previous_keys
 from sluice.plan.archive.commits import DamagedCopy
 from tests.support.archives import read_archived
@@ -246,8 +246,8 @@ async def test_what_a_job_has_written_but_not_named_yet_is_not_deleted():
 
 
 async def test_the_operator_may_die_after_any_write_of_a_cleanup(monkeypatch):
-    monkeypatch.setattr("sluice.archive.chain.FAN_OUT", 8)
-    monkeypatch.setattr("sluice.archive.verify.FAN_OUT", 8)
+    monkeypatch.setattr("sluice.archive.format.chain.FAN_OUT", 8)
+    monkeypatch.setattr("sluice.archive.upkeep.verify.FAN_OUT", 8)
     for writes in itertools.count():
         world = await archive_days(1)
         for name in CUSTOMERS[:2]:

@@ -7,7 +7,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.root_keys import SecretRootKey, compute_fingerprint
+from sluice.archive.keys.root_keys import SecretRootKey, compute_fingerprint
 from tests.simulation.bucket import make_root_key
 from tests.unit.engine.archive.aging import (
     ARCHIVE,

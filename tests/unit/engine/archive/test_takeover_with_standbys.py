@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sluice.archive.handovers import handover_name
+from sluice.archive.format.handovers import handover_name
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.standby.handover import Handover, HandoverStage

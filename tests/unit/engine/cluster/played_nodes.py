@@ -19,7 +19,7 @@ from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, names, node_files
 from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.manifests.node import Node
-from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from tests.unit.engine.cluster.clusters import POOL, load_objects, make_cluster, make_cluster_body
 from tests.unit.engine.world import KilledError, World
 

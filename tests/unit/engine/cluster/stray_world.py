@@ -11,10 +11,10 @@ from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodeDecis
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.manifests import lost_broker_replica_records
 from sluice.manifests.node import Node
-from sluice.plan.cluster.addresses import Addresses
-from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
-from sluice.plan.cluster.restart_gate import NodesUpToDate
+from sluice.plan.cluster.listeners.addresses import Addresses
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.restarts.restart_gate import NodesUpToDate
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.replicas.stray_folders import StrayBatch, StrayEvidence, StrayFolder
 from tests.simulation.kafka.log import Partition

@@ -11,7 +11,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.certificates import why_renew
+from sluice.plan.cluster.keys.certificates import why_renew
 from tests.unit.engine.cluster.played_nodes import (
     FixedKeyNodes,
     delete_secrets,

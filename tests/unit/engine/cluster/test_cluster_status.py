@@ -13,8 +13,8 @@ from sluice.api.upgrade import UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.status import ClusterReport, build_cluster_status
 from sluice.engine.cluster.step_values import NodeDecision
 from sluice.plan.browse.cluster_view import summarise_cluster
-from sluice.plan.certificates import AUTHORITY_LIFETIME, LIFETIME
-from sluice.plan.cluster.restart_gate import RestartWait
+from sluice.plan.cluster.keys.certificates import AUTHORITY_LIFETIME, LIFETIME
+from sluice.plan.cluster.restarts.restart_gate import RestartWait
 from sluice.plan.problem import Problem
 from tests.unit.engine.cluster.clusters import DEMO
 from tests.unit.engine.cluster.zoned_nodes import apply_pools, make_pool, schedule_pod

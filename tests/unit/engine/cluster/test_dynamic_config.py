@@ -11,7 +11,7 @@ import pytest
 from sluice.engine.cluster import dynamic_config
 from sluice.engine.cluster.dynamic_config import ConfigResult, apply_dynamic_config
 from sluice.engine.topic.reconciler import TopicReconciler
-from sluice.plan.cluster.settings_in_effect import is_same_value
+from sluice.plan.cluster.config.settings_in_effect import is_same_value
 from sluice.plan.kafka_types import ConfigValue
 from tests.unit.engine.world import CLUSTER, KilledError, World
 

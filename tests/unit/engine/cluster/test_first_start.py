@@ -11,10 +11,10 @@ from sluice.api.cluster import NodePool
 from sluice.engine.cluster.identity import ensure_identity
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.statefulset import volume_claim
-from sluice.plan.cluster import identity
-from sluice.plan.cluster.desired_kafka_nodes import first_controllers_problem
-from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.volumes import waits_for_another_class
+from sluice.plan.cluster.nodes import identity
+from sluice.plan.cluster.nodes.desired_kafka_nodes import first_controllers_problem
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.cluster.storage.volumes import waits_for_another_class
 from tests.unit.engine.cluster.clusters import load_objects, make_cluster
 from tests.unit.engine.world import World
 

@@ -12,7 +12,7 @@ from sluice.engine.cluster.log_levels import check_log_levels
 from sluice.engine.runtime import conditions
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
 from sluice.plan.doctor.cluster_checks import ClusterFacts, diagnose_cluster
 from tests.unit.engine.cluster.clusters import DEMO
 from tests.unit.engine.cluster.played_nodes import read_secret

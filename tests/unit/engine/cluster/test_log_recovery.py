@@ -16,9 +16,9 @@ from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import node_states
 from sluice.engine.runtime.index import Index
 from sluice.observability.http_pages import FetchError
-from sluice.plan.cluster.evictions import NO_EVICTIONS, plan_budget
-from sluice.plan.cluster.log_recovery import LogRecovery, RecoveryProgress
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.pods.log_recovery import LogRecovery, RecoveryProgress
+from sluice.plan.cluster.restarts.evictions import NO_EVICTIONS, plan_budget
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.times import format_time
 from tests.unit.engine.cluster.node_objects import NODES, NOW, make_stateful_set, objects_of

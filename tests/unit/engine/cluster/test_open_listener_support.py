@@ -12,8 +12,8 @@ from sluice.engine.cluster.open_listener_support import check_open_listener_supp
 from sluice.engine.runtime import conditions
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.open_listener_support import explain_missing_support
+from sluice.plan.cluster.listeners.open_listener_support import explain_missing_support
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
 from sluice.plan.doctor.cluster_checks import ClusterFacts, diagnose_cluster
 from tests.unit.engine.cluster.clusters import DEMO
 from tests.unit.engine.cluster.zoned_nodes import apply_pools, make_pool

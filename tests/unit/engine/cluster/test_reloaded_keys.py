@@ -26,8 +26,8 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.plan.browse.cluster_view import summarise_cluster
-from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.keys.rotations import CertificateLife, describe_ignored_requests
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from tests.unit.engine.cluster.clusters import load_objects
 from tests.unit.engine.cluster.played_nodes import CLUSTER, ReloadingNodes, edit_secret, read_secret
 from tests.unit.engine.world import NOW, KilledError, World

@@ -7,7 +7,7 @@ import pytest
 from sluice.api.cluster import NodePool
 from sluice.api.node_requests import DRAIN_ANNOTATION
 from sluice.engine.cluster.status import ClusterReport
-from sluice.plan.cluster.identity import assign_first_ids
+from sluice.plan.cluster.nodes.identity import assign_first_ids
 from tests.unit.engine.cluster.clusters import DEMO
 from tests.unit.engine.cluster.zoned_nodes import CLAIM, apply_pools, make_pool, read_revisions
 

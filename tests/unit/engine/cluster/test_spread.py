@@ -12,10 +12,10 @@ from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.step_values import KafkaView, ReplicaProgress, VoterState
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
 from sluice.engine.runtime import conditions
-from sluice.plan.cluster.zone_spread import count_narrow_partitions
+from sluice.plan.admission.manifest_check import CheckLevel, ManifestChange, store_manifest
+from sluice.plan.cluster.nodes.zone_spread import count_narrow_partitions
 from sluice.plan.doctor.cluster_checks import ClusterFacts, diagnose_cluster
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, Reassignment, TopicPartition
-from sluice.plan.manifest_check import CheckLevel, ManifestChange, store_manifest
 from sluice.plan.replicas.move_selection import PlacementBrokers
 from tests.unit.engine.cluster.clusters import DEMO, load_objects
 from tests.unit.engine.cluster.zoned_nodes import add_machines, apply_pools, forbid_machines, make_pool, schedule_pod

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from sluice.engine.cluster.step_values import NodeDecision, NodesView
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState
-from sluice.plan.cluster.restart_gate import RestartWait, plan_restart
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState
+from sluice.plan.cluster.restarts.restart_gate import RestartWait, plan_restart
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import SoakNodes
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica

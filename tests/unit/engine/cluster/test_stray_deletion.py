@@ -20,8 +20,8 @@ from sluice.engine.cluster.stray_deletion import delete_requested_strays
 from sluice.engine.runtime import conditions
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.supervisors import SupervisorError
-from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.node_requests.admission import review_node_requests
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.replicas.stray_folders import StrayFolder
 from tests.unit.engine.cluster.clusters import POOL
 from tests.unit.engine.cluster.played_supervisors import PlayedSupervisors

@@ -10,7 +10,7 @@ import pytest
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.erasure.find_key_copies import find_copies
 from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, SupervisorUnreachableError
-from sluice.plan.cluster.starting_brokers import StartingBrokers
+from sluice.plan.cluster.pods.starting_brokers import StartingBrokers
 from tests.unit.engine.cluster.stray_world import (
     leave_folder,
     make_stray_world,

@@ -6,7 +6,7 @@ import pytest
 
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.manifests import labels
-from sluice.plan.cluster.disk_forecast import DiskSample
+from sluice.plan.cluster.storage.disk_forecast import DiskSample
 from tests.unit.engine.cluster.clusters import DEMO, load_objects, read_broker_metric
 from tests.unit.engine.cluster.zoned_nodes import CLAIM, apply_pools, make_pool, read_revisions
 

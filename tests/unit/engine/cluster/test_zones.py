@@ -11,7 +11,7 @@ from sluice.engine.cluster import zones as engine
 from sluice.engine.cluster.zones import check_zones
 from sluice.manifests import labels
 from sluice.manifests.statefulset import files_of
-from sluice.plan.cluster.zones import find_required_zone, warn_of_uneven_pools
+from sluice.plan.cluster.nodes.zones import find_required_zone, warn_of_uneven_pools
 from tests.unit.engine.cluster.clusters import make_cluster_body
 from tests.unit.engine.cluster.zoned_nodes import (
     CLAIM,

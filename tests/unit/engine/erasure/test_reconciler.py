@@ -14,7 +14,7 @@ from sluice.api.objects import Key
 from sluice.cel.expressions import compile_cel
 from sluice.engine.erasure import reconciler, search_and_tombstones
 from sluice.engine.runtime.errors import UserError, WaitingError
-from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY
+from sluice.plan.approval.approvers import APPROVED_BY, GLASS_BROKEN_BY
 from sluice.plan.browse.audited_plans import describe_audited_plan
 from sluice.plan.erasure.compaction_settings import DIRTY_RATIO, MAX_LAG, MIN_LAG
 from tests.unit.engine.erasure.erasures import (

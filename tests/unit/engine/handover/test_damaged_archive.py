@@ -5,7 +5,7 @@ from unittest.mock import patch
 import pytest
 
 from sluice.api.standby import CANCEL_SWITCHOVER, PromotionMode
-from sluice.archive.chain import commit_name
+from sluice.archive.format.chain import commit_name
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.archive import older_restore_points
 from sluice.engine.archive.handover import steps

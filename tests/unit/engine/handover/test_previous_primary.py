@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.api.replay import ReplayJobSpec
-from sluice.archive.handovers import handover_name
+from sluice.archive.format.handovers import handover_name
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.handover.closing import DENY_READ, DENY_WRITE
 from sluice.plan.handover.stranded_replays import build_stranded_replays

@@ -10,7 +10,7 @@ import pytest
 from sluice.api.reasons import Reason
 from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.archive.errors import NameTakenError
-from sluice.archive.handovers import HandoverChains
+from sluice.archive.format.handovers import HandoverChains
 from sluice.engine.archive.writer import ArchiveWriters
 from sluice.journal import audit
 from sluice.kafka.errors import KafkaRefusedError

@@ -15,7 +15,7 @@ from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import ledger_key
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.header_changes import HeaderEdit
 from tests.support.plan_warnings import codes_of, texts_of

@@ -15,7 +15,7 @@ from sluice.journal.audit import AuditLog
 from sluice.journal.ledger import Ledger, LedgerState
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.planning.duplicate_warnings import SharedOffsets, warn_of_repeats
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.lifetime import KilledError, Lifetime
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
 from tests.unit.engine.replay.replays import JOB, add_source, put_topic, recreate_topic, write_records

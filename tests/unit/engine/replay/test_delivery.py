@@ -5,7 +5,7 @@ import pytest
 from sluice.api.choices import Partitioner
 from sluice.plan.replay.planning import redrive
 from sluice.plan.replay.planning.delivery import warn_of_allowed_repeats
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.worker.shard import choose_routing
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
 from tests.unit.engine.replay.replays import add_targets, put_topic, start_replay

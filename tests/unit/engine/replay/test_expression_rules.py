@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from sluice.journal.ledger import LedgerState
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of
 from tests.unit.engine.replay.planning.schema_versions import FIRST, MIGRATE, SECOND, list_versions
 from tests.unit.engine.replay.replays import put_topic, start_replay

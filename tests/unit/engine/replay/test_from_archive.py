@@ -8,13 +8,13 @@ import pytest
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayJobSpec
-from sluice.archive import replay_read_grants
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.replay_read_grants import ArchiveGrant
+from sluice.archive.reading import replay_read_grants
+from sluice.archive.reading.replay_read_grants import ArchiveGrant
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import DamagedCopy, Gap, GapCause, PartitionId
 from sluice.plan.replay.planning.archive import warn_of_unarchived_topic
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.worker.assignment import ArchiveReading
 from tests.support.archives import ArchiveBuilder, ArchivedRecord
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of

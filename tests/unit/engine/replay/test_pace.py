@@ -14,7 +14,7 @@ from sluice.engine.replay.worker_quota import worker_quota
 from sluice.engine.workers.credentials import worker_acls
 from sluice.plan.replay.planning.topics import watched_group
 from sluice.plan.replay.suspend_resume_cancel import pace_digest
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.pauses import LagRule

@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.objects import parse
 from sluice.api.user import AuthenticationType
-from sluice.plan.cluster.listeners import choose_worker_listener
+from sluice.plan.cluster.listeners.listener_choice import choose_worker_listener
 from tests.unit.engine.replay.replays import LOGIN, put_cluster
 
 SCRAM = {"name": "scram", "port": 9094, "authentication": "SCRAM-SHA-512"}

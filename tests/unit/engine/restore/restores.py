@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 from types import SimpleNamespace
 from unittest.mock import Mock, patch
 
-from sluice.archive import documents
+from sluice.archive.format import documents
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.group.reconciler import ConsumerGroupReconciler

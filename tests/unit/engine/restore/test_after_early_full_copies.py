@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from sluice.archive import missing_objects
+from sluice.archive.catalog import missing_objects
 from sluice.archive.repository import ArchiveRepository
 from sluice.plan.archive import full_copy_schedule
 from tests.simulation.bucket import make_root_key

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from sluice.archive.chain import commit_name
+from sluice.archive.format.chain import commit_name
 from sluice.engine.restore.earlier_records import find_earlier_records
 from sluice.plan.archive.commits import RestorePoint
 from sluice.plan.restore.earlier_records import MORE_LOSSES

@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from sluice.api.objects import Key
-from sluice.archive import missing_objects
-from sluice.archive.chain import amendment_name, commit_name, summary_name
+from sluice.archive.catalog import missing_objects
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.verify import verify_archive
+from sluice.archive.format.chain import amendment_name, commit_name, summary_name
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.engine.runtime.errors import UserError
 from sluice.plan.archive import incomplete_archives
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline

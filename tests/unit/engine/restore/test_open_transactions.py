@@ -7,9 +7,9 @@ from unittest.mock import patch
 import pytest
 
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.reencryption import remove_erased_records, replace_leaked_keys
-from sluice.archive.summaries import decode_summary, encode_summary, summarize_commit
-from sluice.archive.verify import verify_archive
+from sluice.archive.format.summaries import decode_summary, encode_summary, summarize_commit
+from sluice.archive.upkeep.reencryption import remove_erased_records, replace_leaked_keys
+from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.open_transaction_delays import warn_of_held_back
 from sluice.worker.archiver.tail_copy import TailCopy

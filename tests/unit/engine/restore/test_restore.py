@@ -13,7 +13,7 @@ from sluice.archive.repository import ArchiveRepository
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.audit_entries import AuditEntry, AuditFact
-from sluice.plan.approval import APPROVED_BY
+from sluice.plan.approval.approvers import APPROVED_BY
 from tests.simulation.bucket import make_root_key
 from tests.simulation.kafka import NewRecord
 from tests.unit.engine.archive.archives import end_pod

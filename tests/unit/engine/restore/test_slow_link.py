@@ -3,7 +3,7 @@
 import asyncio
 import time
 
-from sluice.archive.replay_read_grants import WantedRanges, build_grant
+from sluice.archive.reading.replay_read_grants import WantedRanges, build_grant
 from sluice.plan.archive.commits import PartitionId
 from sluice.worker.archive_chunks import ChunkLoader, PackReader
 from tests.simulation.slow_link import SlowLink

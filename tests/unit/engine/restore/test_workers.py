@@ -5,8 +5,8 @@ from unittest.mock import patch
 
 import pytest
 
-from sluice.archive.access import ArchiveAccess
 from sluice.archive.errors import BucketRefusedError
+from sluice.archive.keys.access import ArchiveAccess
 from sluice.engine.archive.grants import withdraw_grants
 from sluice.engine.restore import worker_setup
 from sluice.engine.runtime.errors import WaitingError

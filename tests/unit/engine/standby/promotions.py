@@ -2,7 +2,7 @@
 
 import json
 
-from sluice.plan.approval import APPROVED_BY
+from sluice.plan.approval.approvers import APPROVED_BY
 from tests.unit.engine.archive.archives import put_pod
 from tests.unit.engine.restore.restores import advance, read_restore
 from tests.unit.engine.standby.standbys import close_primary, promote, read_standby, start_standby

@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.standby import PromotionMode
 from sluice.archive.errors import BucketUnreachableError, NameTakenError
-from sluice.archive.handovers import handover_name
+from sluice.archive.format.handovers import handover_name
 from sluice.journal.standby_record import StandbyRecords
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.archive.amendments import NewTimeline

@@ -8,7 +8,7 @@ import pytest
 from sluice.api.base import REQUESTED_BY
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.journal.standby_record import StandbyRecords
-from sluice.plan.approval import GLASS_BROKEN_BY
+from sluice.plan.approval.approvers import GLASS_BROKEN_BY
 from sluice.plan.standby.handover import PrimaryReport
 from tests.unit.engine.restore.restores import advance, read_restore, restart_operator, run_workers, story
 from tests.unit.engine.standby.promotions import approve

@@ -5,7 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
-from sluice.archive.handovers import HandoverChains
+from sluice.archive.format.handovers import HandoverChains
 from sluice.engine.standby import key_removal
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.erasure.compaction_settings import LOWERED

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sluice.api.standby import PromotionMode
-from sluice.archive.handovers import handover_name
+from sluice.archive.format.handovers import handover_name
 from sluice.engine.erasure.archives import ErasureArchives
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.standby.handover import HandoverStage, PromotionRequest

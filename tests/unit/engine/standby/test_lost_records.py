@@ -7,9 +7,9 @@ from unittest.mock import patch
 
 import pytest
 
-from sluice.archive.chain import FAN_OUT, commit_name, summary_name
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.summaries import cover_commits
+from sluice.archive.format.chain import FAN_OUT, commit_name, summary_name
+from sluice.archive.format.summaries import cover_commits
 from sluice.engine.standby import map_size
 from sluice.journal import audit, ledger
 from sluice.manifests.names import OFFSET_MAP_TOPIC

@@ -9,15 +9,15 @@ import pytest
 
 from sluice.api.base import REQUESTED_BY
 from sluice.api.restore import RestoreStatus
-from sluice.archive.chain import commit_name
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import KeyManagerUnreachableError
-from sluice.archive.handovers import HandoverChains, handover_name
+from sluice.archive.format.chain import commit_name
+from sluice.archive.format.handovers import HandoverChains, handover_name
 from sluice.engine.standby import forced_end
 from sluice.journal import ledger
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests.names import OFFSET_MAP_TOPIC
-from sluice.plan.approval import GLASS_BROKEN_BY
+from sluice.plan.approval.approvers import GLASS_BROKEN_BY
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.browse.standby_view import summarise_standby

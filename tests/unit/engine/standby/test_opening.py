@@ -6,12 +6,12 @@ from contextlib import suppress
 import pytest
 
 from sluice.api.base import REQUESTED_BY
-from sluice.archive.chain import commit_name
+from sluice.archive.format.chain import commit_name
 from sluice.manifests.names import RECORD_TOPIC
-from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY
+from sluice.plan.approval.approvers import APPROVED_BY, GLASS_BROKEN_BY
+from sluice.plan.approval.plan_description import PlanFact
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.browse.audited_plans import describe_audited_plan
-from sluice.plan.plan_description import PlanFact
 from sluice.plan.standby.handover import PrimaryReport
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (

@@ -6,9 +6,9 @@ from contextlib import suppress
 import pytest
 
 from sluice.api.base import REQUESTED_BY
-from sluice.archive.chain import commit_name
+from sluice.archive.format.chain import commit_name
 from sluice.manifests.names import OFFSET_MAP_TOPIC
-from sluice.plan.approval import GLASS_BROKEN_BY
+from sluice.plan.approval.approvers import GLASS_BROKEN_BY
 from sluice.plan.browse.audited_plans import describe_audited_plan
 from sluice.plan.standby.handover import HandoverStage, LossReport, PrimaryReport, StrandedOffsets
 from tests.unit.engine.archive.archives import open_bucket

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sluice.archive.verify import verify_archive
+from sluice.archive.upkeep.verify import verify_archive
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
     advance,

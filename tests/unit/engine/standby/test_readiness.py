@@ -5,7 +5,7 @@ import hmac
 
 import pytest
 
-from sluice.archive.chain import amendment_name
+from sluice.archive.format.chain import amendment_name
 from sluice.journal import audit
 from sluice.kafka.admin.groups import OFFSETS_TOPIC
 from sluice.kafka.admin.transactions import TRANSACTIONS_TOPIC

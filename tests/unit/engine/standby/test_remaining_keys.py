@@ -9,7 +9,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.handovers import HandoverChains
+from sluice.archive.format.handovers import HandoverChains
 from sluice.engine.erasure.reconciler import ErasureReconciler
 from sluice.engine.runtime.erasure_hmac import HMAC_SECRET
 from sluice.engine.standby import ending

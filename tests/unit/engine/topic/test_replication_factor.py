@@ -20,9 +20,9 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.manifests.node import Node
-from sluice.plan.cluster.addresses import Addresses
-from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.restart_gate import NodesUpToDate
+from sluice.plan.cluster.listeners.addresses import Addresses
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
+from sluice.plan.cluster.restarts.restart_gate import NodesUpToDate
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.move_limits import LARGE_PER_BROKER, MOST_AT_ONCE

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, pkcs12
 from sluice.api.objects import parse
 from sluice.kube.pki import key_pem_of, make_authority
 from sluice.manifests.metadata import encode_secret_data
-from sluice.plan.admission import ClusterView, find_warnings
+from sluice.plan.admission.rules import ClusterView, find_warnings
 from tests.unit.engine.user.users import (
     SCRAM,
     SECRET_KEY,

@@ -15,7 +15,7 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from sluice.journal import audit
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.admission import ClusterView, list_refusals
+from sluice.plan.admission.rules import ClusterView, list_refusals
 from sluice.plan.window.write_block_and_settings import deny_write_acl
 from tests.unit.engine.window.windows import (
     CLASSES,

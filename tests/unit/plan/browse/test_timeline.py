@@ -22,7 +22,7 @@ from sluice.plan.browse.timeline import (
     misplaced_share,
 )
 from sluice.plan.browse.timeline_marks import MarkPlacer
-from sluice.plan.offset_at_time import RecordTimes
+from sluice.plan.records.offset_at_time import RecordTimes
 
 HOUR = 3_600_000
 EDGES = range(2 * HOUR, 9 * HOUR, HOUR)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
 
 

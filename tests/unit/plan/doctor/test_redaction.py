@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sluice.plan.doctor.redaction import Redactor, is_secret
-from sluice.plan.record_redaction import REDACTED
+from sluice.plan.records.record_redaction import REDACTED
 from sluice.plan.replay.position.offset_metadata import invalid_sample
 from sluice.worker.selection.schema_validation import _explain_invalid
 

@@ -26,7 +26,7 @@ from sluice.plan.group.dead_letters import (
 from sluice.plan.group.hidden_records import explain_hidden_records
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.problem import Problem
-from sluice.plan.record_redaction import quote_record_text
+from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.redrive import source_topic
 from sluice.plan.tenant.prefixes import Tenancy

@@ -5,8 +5,8 @@ import pytest
 from sluice.plan.group.dead_letters import measure_waiting
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.oldest_dead_letter import OldestSearch
-from sluice.plan.offset_at_time import RecordTimes
 from sluice.plan.offset_ranges import OffsetRanges
+from sluice.plan.records.offset_at_time import RecordTimes
 
 GAPS = OffsetRanges.parse("7")
 SENT = BatchTime(7, 7, 1000, control=False)

@@ -8,11 +8,11 @@ import pytest
 import yaml
 
 from sluice.cli.printing import format_documents
-from sluice.plan.cluster.broker_config import dynamic_config, static_defaults
+from sluice.plan.admission.manifest_check import store_manifest
+from sluice.plan.cluster.config.broker_config import dynamic_config, static_defaults
 from sluice.plan.importing.conversion import Conversion
 from sluice.plan.importing.strimzi_cluster.repository import convert_repository
 from sluice.plan.importing.strimzi_fields import UnconvertibleError
-from sluice.plan.manifest_check import store_manifest
 from tests.unit.plan.importing.strimzi_objects import (
     DISK,
     MUTUAL,

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from sluice.api.base import REQUESTED_BY
 from sluice.api.cluster import MessagingClusterSpec, MessagingClusterStatus
 from sluice.api.objects import Cluster, Key
-from sluice.plan.approval import (
+from sluice.plan.approval.approvers import (
     APPROVED_BY,
     GLASS_BROKEN_BY,
     STRICTEST,

@@ -15,10 +15,10 @@ from sluice.plan.replay.planning.duplicate_warnings import (
 )
 from sluice.plan.replay.planning.range_warnings import NOTHING
 from sluice.plan.replay.status_messages import describe_outcome
-from sluice.plan.stored_warnings import (
+from sluice.plan.warnings.stored_warnings import (
     with_warnings,
 )
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.unit.plan.replay.finished_replays import plan, progress
 
 WARNED = "the replay completed with warnings: "

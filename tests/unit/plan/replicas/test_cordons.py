@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from sluice.plan.cluster.needed_brokers import find_needed_brokers
+from sluice.plan.cluster.config.needed_brokers import find_needed_brokers
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.replicas.cordons import (
     CORDON,

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from sluice.api.placement import REBALANCE_ANNOTATION
-from sluice.plan.admission_of_request_annotations import review_requests
+from sluice.plan.admission.request_annotations import review_requests
 
 
 def cluster(value: str, **spec: Any) -> dict[str, Any]:

@@ -11,8 +11,8 @@ import pytest
 
 from sluice.api.crd import object_schema
 from sluice.api.objects import KINDS, Cluster, Key, parse
-from sluice.plan.admission import ClusterView, list_refusals
-from sluice.plan.admission_of_tenants import warn_of_foreign_names, warn_of_tenant_changes
+from sluice.plan.admission.rules import ClusterView, list_refusals
+from sluice.plan.admission.tenants import warn_of_foreign_names, warn_of_tenant_changes
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import find_owners
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls

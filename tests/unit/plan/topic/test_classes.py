@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Cluster, Topic, parse
 from sluice.api.retention import Retention, RetentionClass
-from sluice.plan.admission import ClusterView, list_refusals
+from sluice.plan.admission.rules import ClusterView, list_refusals
 from sluice.plan.topic.applied_retention_tracking import RetentionChange
 from sluice.plan.topic.record_lifetime import DeletionDelays, record_lifetime
 from sluice.plan.topic.retention_classes import class_settings, describe_longer_retention, explain_tight_class

@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.reasons import Reason
-from sluice.plan.cluster.broker_config import dynamic_config, static_config
+from sluice.plan.cluster.config.broker_config import dynamic_config, static_config
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.topic.default_retention import (
     DefaultsVerdict,

@@ -3,7 +3,7 @@
 import pytest
 
 from sluice.api.objects import parse
-from sluice.plan.admission import ClusterView, find_warnings, list_refusals
+from sluice.plan.admission.rules import ClusterView, find_warnings, list_refusals
 
 METADATA = {"namespace": "ns", "name": "a", "uid": "1", "creationTimestamp": "2026-01-01T00:00:00Z"}
 

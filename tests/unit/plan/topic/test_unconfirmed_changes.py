@@ -3,7 +3,7 @@
 import pytest
 
 from sluice.api.objects import parse
-from sluice.plan.admission import ClusterView, find_warnings
+from sluice.plan.admission.rules import ClusterView, find_warnings
 
 HOUR = {"config": {"retention.ms": "1h"}}
 DAY = {"config": {"retention.ms": "1d"}}

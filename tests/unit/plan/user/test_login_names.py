@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from sluice.manifests.client_config import is_secret_of_user, user_secret
-from sluice.plan.cluster import identity
+from sluice.plan.cluster.nodes import identity
 from sluice.plan.user.login_names import is_login_of, login_name
 from sluice.plan.user.refusal import MAX_CERTIFIED_NAME, is_plain_name
 

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from sluice.api.objects import Cluster, User, parse
-from sluice.plan.cluster.listeners import listener_for
+from sluice.plan.cluster.listeners.listener_choice import listener_for
 from sluice.plan.problem import Problem
 from sluice.plan.user import tokens
 from sluice.plan.user.rotation import describe_idle_requests, rotation_time
 from sluice.plan.user.tokens import SubjectClaim, SubjectState, cutoff_acl, state_in, subject_owner_acl
-from tests.unit.plan.cluster.token_listeners import PODS, company
+from tests.unit.plan.cluster.listeners.token_listeners import PODS, company
 
 CREATED, NOW = 1_768_003_200, datetime(2026, 2, 1, tzinfo=UTC)
 POOL = {"name": "a", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}

@@ -10,7 +10,7 @@ import pytest
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
 from sluice.api.objects import parse
 from sluice.handlers.topic_requester_recording import record_restorer
-from sluice.plan.admission import ClusterView, list_refusals
+from sluice.plan.admission.rules import ClusterView, list_refusals
 from sluice.plan.window.admission import warn_of_long_windows
 from sluice.plan.window.minimum_retention import add_duration
 

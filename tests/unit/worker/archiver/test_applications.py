@@ -8,7 +8,7 @@ from itertools import pairwise
 
 import pytest
 
-from sluice.archive.summaries import CommitSummary, summarize_commit
+from sluice.archive.format.summaries import CommitSummary, summarize_commit
 from sluice.plan.archive.commits import Gap, GapCause
 from sluice.plan.archive.purged_records import MOST_DROPPED_POINTS, warn_of_purged_records
 from sluice.worker.archiver.assignment import WriterTopics

@@ -7,10 +7,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from sluice.archive import packs
-from sluice.archive.chain import AmendmentChain, commit_name
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import BucketUnreachableError
+from sluice.archive.format import packs
+from sluice.archive.format.chain import AmendmentChain, commit_name
 from sluice.kafka.record_errors import DeniedError, FencedError, RefusedError
 from sluice.plan.archive.commits import RESTORE_POINTS, ArchivePosition, Gap, GapCause
 from sluice.plan.archive.health import describe_stuck

@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from sluice.archive.chain import AmendmentChain
 from sluice.archive.erased_keys import erase_key
+from sluice.archive.format.chain import AmendmentChain
 from sluice.plan.archive import full_copy_schedule
 from sluice.plan.archive.writer_full_copy_decisions import has_open_base
 from sluice.worker.archiver import fetch_and_commit_loop

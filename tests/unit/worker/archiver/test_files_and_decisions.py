@@ -72,7 +72,7 @@ def test_a_point_records_every_marker_and_the_acls_of_holds_but_no_right():
 
 
 def test_the_writer_starts_without_libraries_that_take_long_to_load():
-    code = "import sys, sluice.worker.archiver.process, sluice.archive.cloud_store"
+    code = "import sys, sluice.worker.archiver.process, sluice.archive.store.cloud_store"
     code += "; print({'pydantic', 'numpy', 'aiohttp'} & sys.modules.keys())"
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
     assert subprocess.check_output([sys.executable, "-c", code], env=environment, text=True) == "set()\n"

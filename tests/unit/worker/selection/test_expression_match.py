@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from sluice.cel.expressions import compile_cel
 from sluice.engine.replay.assignment import build_record_rules
-from sluice.plan.admission import ClusterView, list_refusals
+from sluice.plan.admission.rules import ClusterView, list_refusals
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError

@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.kafka.records.compression import ZSTD
-from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.pace.records_and_bytes_limiter import MaximumRate
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection

@@ -19,7 +19,7 @@ from sluice.kafka.records.headers import prefix_length
 from sluice.kafka.records.key_partition import find_partition
 from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, Counts
 from sluice.schema.schema import Schema
 from sluice.worker.assignment import Assignment

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from kafka.partitioner.default import murmur2
 
 from sluice.kafka.replay_positions import Position
-from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment, Partitioning
 from sluice.worker.selection.deduplication import Deduplicator

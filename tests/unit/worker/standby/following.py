@@ -10,9 +10,9 @@ from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import patch
 
-from sluice.archive.access import ArchiveAccess
+from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.store import BucketAddress
+from sluice.archive.store.interface import BucketAddress
 from sluice.journal.offset_map import MappedPartition, OffsetMap
 from sluice.journal.replay_positions import read_positions
 from sluice.kafka.admin.client import KafkaAdmin

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from sluice.archive.chain import commit_name
+from sluice.archive.format.chain import commit_name
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId

@@ -11,9 +11,9 @@ from sluice.engine.archive.writer import OWN_TOPICS
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.archive.writer_full_copy_decisions import is_restorable
-from sluice.plan.commit_metadata import is_streams_metadata
 from sluice.plan.handover.closing import TopicLog
 from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
+from sluice.plan.records.commit_metadata import is_streams_metadata
 from sluice.plan.standby.handover import FinalState
 from sluice.plan.text import describe_partitions
 

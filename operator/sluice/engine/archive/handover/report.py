@@ -17,7 +17,7 @@ from sluice.kafka.admin.groups import OFFSETS_TOPIC
 from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.plan.archive.topic_defaults import DEFAULTED_SETTINGS, find_topic_defaults
-from sluice.plan.external_kafka_capabilities import explain_ignored_acls
+from sluice.plan.external_kafka.capabilities import explain_ignored_acls
 from sluice.plan.handover.acceptance import SWITCHING, list_unfinished_work
 from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.hold.deny_acls import has_acls_on_resources

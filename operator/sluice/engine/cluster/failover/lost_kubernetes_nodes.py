@@ -25,7 +25,6 @@ from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.manifests.node import Node
-from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.cluster.failover import lost_kubernetes_nodes
 from sluice.plan.cluster.failover.lost_kubernetes_nodes import (
     KeepLostVolume,
@@ -33,8 +32,9 @@ from sluice.plan.cluster.failover.lost_kubernetes_nodes import (
     StrandedNode,
     plan_lost_volume,
 )
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth
-from sluice.plan.cluster.pod_health import explain_unschedulable, pod_health
+from sluice.plan.cluster.nodes.desired_kafka_nodes import LeftoverNode
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth
+from sluice.plan.cluster.pods.pod_health import explain_unschedulable, pod_health
 from sluice.plan.problem import Problem
 
 _LOG = logging.getLogger(__name__)

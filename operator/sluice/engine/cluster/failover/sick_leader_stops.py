@@ -21,12 +21,12 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
-from sluice.plan.cluster.evictions import EvictionBudget
 from sluice.plan.cluster.failover import sick_leader_stops
 from sluice.plan.cluster.failover.sick_leader_stops import LeaveSickLeader, StopSickLeader, find_kept_stop
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState
-from sluice.plan.cluster.restart_gate import RestartNode, RestartWait
-from sluice.plan.cluster.sick_leader_objections import list_sick_leader_objections
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeState
+from sluice.plan.cluster.restarts.evictions import EvictionBudget
+from sluice.plan.cluster.restarts.restart_gate import RestartNode, RestartWait
+from sluice.plan.cluster.restarts.sick_leader_objections import list_sick_leader_objections
 from sluice.plan.cluster.upgrade.steps import RecordUpgrade
 from sluice.plan.times import format_time
 

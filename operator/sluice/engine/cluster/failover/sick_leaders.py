@@ -28,8 +28,8 @@ from sluice.plan.cluster.failover.sick_leaders import (
     find_suspects,
     is_sick,
 )
-from sluice.plan.cluster.kafka_container_status import serving_since
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState
+from sluice.plan.cluster.nodes.kafka_container_status import serving_since
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeState
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.text import format_count
 

@@ -20,8 +20,8 @@ from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import stored_chain
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import decode_secret, encode_secret_data
-from sluice.plan import certificate_checks as checks
-from sluice.plan.certificate_checks import CertificateChain, CertificateDefect
+from sluice.plan.cluster.keys import certificate_checks as checks
+from sluice.plan.cluster.keys.certificate_checks import CertificateChain, CertificateDefect
 from sluice.plan.cluster.keys.rotations import (
     CertificateLife,
     KeyPolicy,

@@ -23,10 +23,10 @@ from sluice.manifests import labels, names, node_files, revision
 from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import files_of
-from sluice.plan.cluster import broker_config
-from sluice.plan.cluster.broker_config import keystore_file
-from sluice.plan.cluster.kafka_container_status import is_serving
+from sluice.plan.cluster.config import broker_config
+from sluice.plan.cluster.config.broker_config import keystore_file
 from sluice.plan.cluster.keys.ca_handover import BrokerKeys
+from sluice.plan.cluster.nodes.kafka_container_status import is_serving
 from sluice.plan.problem import Problem
 from sluice.plan.times import format_time
 

@@ -19,7 +19,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import decode_secret, metadata
-from sluice.plan.cluster.company_pki import TrustedRoot
+from sluice.plan.cluster.keys.company_pki import TrustedRoot
 from sluice.plan.text import name_items
 
 _ROOTS: Final = f"{GROUP}/roots"

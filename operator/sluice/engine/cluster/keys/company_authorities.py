@@ -32,8 +32,8 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import issuers_of
 from sluice.manifests import cert_manager, names
-from sluice.plan.certificate_checks import CertificateChain, CertificateDefect
-from sluice.plan.cluster.company_pki import CertificateChoice, choose_by_lifetime
+from sluice.plan.cluster.keys.certificate_checks import CertificateChain, CertificateDefect
+from sluice.plan.cluster.keys.company_pki import CertificateChoice, choose_by_lifetime
 from sluice.plan.cluster.keys.rotations import KeyPolicy
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_sentences

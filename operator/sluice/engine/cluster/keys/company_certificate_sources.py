@@ -14,8 +14,8 @@ from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.kube.provided_pem import read_chain
 from sluice.manifests import cert_manager, labels, names
-from sluice.plan.certificate_checks import CertificateChain, CertificateDefect
-from sluice.plan.cluster.company_pki import NOT_INSTALLED, explain_pending, is_renewal_overdue, sources_of
+from sluice.plan.cluster.keys.certificate_checks import CertificateChain, CertificateDefect
+from sluice.plan.cluster.keys.company_pki import NOT_INSTALLED, explain_pending, is_renewal_overdue, sources_of
 
 
 @dataclass(frozen=True)

@@ -25,12 +25,12 @@ from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import stored_chain
 from sluice.manifests import cert_manager, labels, names
 from sluice.manifests.node import Node
-from sluice.plan.certificate_checks import CertificateChain, CertificateDefect, is_address
-from sluice.plan.certificates import service_name_forms
-from sluice.plan.cluster import company_pki
-from sluice.plan.cluster.addresses import Addresses
-from sluice.plan.cluster.company_pki import CertificateWait, ListenerClients, ListenerHosts, TrustedRoot
+from sluice.plan.cluster.keys import company_pki
+from sluice.plan.cluster.keys.certificate_checks import CertificateChain, CertificateDefect, is_address
+from sluice.plan.cluster.keys.certificates import service_name_forms
+from sluice.plan.cluster.keys.company_pki import CertificateWait, ListenerClients, ListenerHosts, TrustedRoot
 from sluice.plan.cluster.keys.rotations import CertificateLife, KeyPolicy
+from sluice.plan.cluster.listeners.addresses import Addresses
 from sluice.plan.problem import Problem
 from sluice.plan.times import format_time
 

@@ -27,8 +27,8 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import names, revision
 from sluice.manifests.node import Node
-from sluice.plan import certificates
-from sluice.plan.certificates import ExtraTrust
+from sluice.plan.cluster.keys import certificates
+from sluice.plan.cluster.keys.certificates import ExtraTrust
 from sluice.plan.cluster.keys.rotations import CertificateLife, KeyPolicy
 from sluice.plan.text import name_items
 

@@ -26,8 +26,8 @@ from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, names, node_files, revision
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import has_reloadable_files
-from sluice.plan.cluster.addresses import Addresses
-from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.listeners.addresses import Addresses
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
 
 
 class KeysAtStart:

@@ -48,10 +48,10 @@ from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import with_issuers
 from sluice.manifests import labels, names, node_files
 from sluice.manifests.node import Node
-from sluice.plan import certificates
-from sluice.plan.certificates import KeysInUse
-from sluice.plan.cluster.addresses import Addresses
+from sluice.plan.cluster.keys import certificates
+from sluice.plan.cluster.keys.certificates import KeysInUse
 from sluice.plan.cluster.keys.rotations import CertificateLife, KeyPolicy, Rotation
+from sluice.plan.cluster.listeners.addresses import Addresses
 from sluice.plan.problem import Problem
 from sluice.plan.times import format_time
 

@@ -11,7 +11,7 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.index import Index
 from sluice.kube.provided_pem import issuers_of
 from sluice.manifests import names
-from sluice.plan.cluster.kafka_container_status import is_serving
+from sluice.plan.cluster.nodes.kafka_container_status import is_serving
 from sluice.plan.problem import Problem
 from sluice.plan.text import name_items
 

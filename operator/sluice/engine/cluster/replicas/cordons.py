@@ -15,7 +15,7 @@ from sluice.kafka.broker_fencing import ControllerClient
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests import names
-from sluice.plan.cluster.needed_brokers import find_needed_brokers
+from sluice.plan.cluster.config.needed_brokers import find_needed_brokers
 from sluice.plan.replicas import cordons
 from sluice.plan.replicas.cordons import CordonCandidates, NeededBrokers
 

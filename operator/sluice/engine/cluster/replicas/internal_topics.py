@@ -13,7 +13,7 @@ from sluice.engine.topic.replication_factor import change_replica_counts, eligib
 from sluice.journal import audit, group_snapshots, ledger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
-from sluice.plan.cluster.internal_topic_replicas import (
+from sluice.plan.cluster.config.internal_topic_replicas import (
     MIN_ISR,
     ReplicaCounts,
     is_fully_replicated,

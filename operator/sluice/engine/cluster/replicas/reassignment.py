@@ -45,8 +45,8 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, lost_broker_replica_records, names
-from sluice.plan.cluster.controllers import LeavingControllers
-from sluice.plan.cluster.volume_limits import group_growing_nodes
+from sluice.plan.cluster.nodes.controllers import LeavingControllers
+from sluice.plan.cluster.storage.volume_limits import group_growing_nodes
 from sluice.plan.kafka_types import Broker, TopicPartition
 from sluice.plan.replicas import broker_removal_and_transfers, throttles
 from sluice.plan.replicas.broker_removal_and_transfers import LeavingBroker, RemovalStep, next_removal_step

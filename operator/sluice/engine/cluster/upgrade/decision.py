@@ -26,15 +26,15 @@ from sluice.kube import pki
 from sluice.manifests import names, node_files, revision
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import revision_of
-from sluice.plan.certificates import why_renew
-from sluice.plan.cluster.failover.termination_message import (
+from sluice.plan.cluster.keys.certificates import why_renew
+from sluice.plan.cluster.nodes.kafka_container_status import kafka_status, serving_since
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.nodes.termination_message import (
     describe_termination,
     infrastructure_failure_time,
     last_termination,
 )
-from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
-from sluice.plan.cluster.pod_health import exceeded_startup_timeout, has_never_been_ready, unready_since
+from sluice.plan.cluster.pods.pod_health import exceeded_startup_timeout, has_never_been_ready, unready_since
 from sluice.plan.cluster.upgrade import node_revisions, steps
 from sluice.plan.cluster.upgrade.baseline import recall_steady_offsets
 from sluice.plan.cluster.upgrade.client_samples import ClientSample

@@ -14,8 +14,8 @@ from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.cluster.identity import ClusterIdentity, version_key
-from sluice.plan.cluster.kafka_version import target_version
+from sluice.plan.cluster.nodes.identity import ClusterIdentity, version_key
+from sluice.plan.cluster.nodes.kafka_version import target_version
 from sluice.plan.cluster.upgrade import feature_levels
 from sluice.plan.cluster.upgrade.feature_levels import Feature
 from sluice.plan.problem import Problem

@@ -26,7 +26,7 @@ from sluice.manifests.node import Node
 from sluice.observability.http_pages import FetchError
 from sluice.observability.node_metrics import read_node
 from sluice.observability.promql import PrometheusClient
-from sluice.plan.cluster.node_and_kafka_state import KafkaState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState
 from sluice.plan.cluster.upgrade.load_analysis import LoadCounters, NodeLoads, measure_load
 from sluice.plan.cluster.upgrade.probe_analysis import MeasuredSince, SoakWindow, with_latest_failures
 from sluice.plan.cluster.upgrade.prometheus_analysis import FilledQuery, QueryResults, build_questions

@@ -21,17 +21,17 @@ from sluice.manifests import names, revision
 from sluice.manifests.node import Node
 from sluice.manifests.pods import container_of
 from sluice.manifests.statefulset import files_of, revision_of
-from sluice.plan.cluster.external_pod_mutations import is_same_image
-from sluice.plan.cluster.failover.termination_message import (
+from sluice.plan.cluster.config.internal_topic_replicas import MIN_ISR
+from sluice.plan.cluster.config.settings_in_effect import find_min_isr
+from sluice.plan.cluster.nodes.kafka_container_status import kafka_status, serving_since
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
+from sluice.plan.cluster.nodes.termination_message import (
     read_full_disk,
     termination_message,
 )
-from sluice.plan.cluster.internal_topic_replicas import MIN_ISR
-from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
-from sluice.plan.cluster.pod_health import pod_health, unready_since
-from sluice.plan.cluster.restart_gate import RestartNode
-from sluice.plan.cluster.settings_in_effect import find_min_isr
+from sluice.plan.cluster.pods.external_pod_mutations import is_same_image
+from sluice.plan.cluster.pods.pod_health import pod_health, unready_since
+from sluice.plan.cluster.restarts.restart_gate import RestartNode
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode
 from sluice.plan.kafka_types import ClusterDescription, QuorumDescription, TopicPartition

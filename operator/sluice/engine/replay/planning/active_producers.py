@@ -24,7 +24,7 @@ from sluice.plan.replay.planning.active_producers import (
     undated_warning,
 )
 from sluice.plan.restore import frozen_plan
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.plan.workers.logins import run_prefix
 
 _WORKERS: Final = (RUN_PREFIX, run_prefix(frozen_plan.NOUN))

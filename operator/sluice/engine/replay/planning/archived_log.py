@@ -24,7 +24,7 @@ from sluice.plan.kafka_types import OffsetAndTime, TopicPartition
 from sluice.plan.replay.planning.range_end import RangeTail
 
 if TYPE_CHECKING:
-    from sluice.archive.catalog import PartitionExtent
+    from sluice.archive.catalog.offsets_and_chunks import PartitionExtent
 
 _READS_AT_ONCE: Final = 8
 _CHUNKS_FOR_A_SAMPLE: Final = 8

@@ -74,10 +74,10 @@ from sluice.plan.replay.recreated_topics import (
     name_sources,
     skips_by_provenance,
 )
-from sluice.plan.stored_warnings import (
+from sluice.plan.warnings.stored_warnings import (
     add_warnings,
 )
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 
 _AGAIN_SECONDS: Final = 15.0
 

@@ -31,7 +31,7 @@ from sluice.plan.replay.planning.estimate import estimate_replay, spread_samples
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.plan_input import milliseconds_or_none
 from sluice.plan.replay.planning.redrive import follows_pointers
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.schema.schema import Schemas
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, DryRunResult
 from sluice.worker.migration_samples import MigrationSample

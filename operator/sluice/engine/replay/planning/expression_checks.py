@@ -25,7 +25,7 @@ from sluice.plan.replay.planning.expression_checks import (
     warn_of_expression,
 )
 from sluice.plan.replay.planning.topics import split_by_source
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.schema.schema import Schema, Schemas
 
 TopicsWithSchemas = Mapping[str, tuple[Body, TopicSchema]]

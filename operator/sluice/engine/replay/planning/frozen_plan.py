@@ -45,13 +45,13 @@ from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
 from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import split_by_source, written_topics
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.plan.stored_warnings import (
+from sluice.plan.topic.until_consumed import trim_delay_ms
+from sluice.plan.warnings.stored_warnings import (
     add_warnings,
     read_warnings,
     with_warnings,
 )
-from sluice.plan.topic.until_consumed import trim_delay_ms
-from sluice.plan.warning_codes import ReplayWarning, list_texts
+from sluice.plan.warnings.warning_codes import ReplayWarning, list_texts
 from sluice.schema.schema import Schemas
 
 

@@ -30,7 +30,7 @@ from sluice.kafka.offset_at_time import find_undated_partitions
 from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import TimeBounds, is_dated
+from sluice.plan.records.offset_at_time import TimeBounds, is_dated
 from sluice.plan.replay.planning.frozen_plan import lookup_times, requested_range
 from sluice.plan.replay.planning.plan_input import (
     NO_LIMIT,
@@ -48,7 +48,7 @@ from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import remembers_ids
 from sluice.plan.replay.planning.topics import dead_letter_topic
 from sluice.plan.settings.temporary_topic_overrides import OwnSettings
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 
 _TOPIC_RETRY: Final = 5.0
 

@@ -13,7 +13,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import SHARE, TopicPartition
 from sluice.plan.replay.planning.other_groups import find_other_groups, find_sharing_groups, warn_of_unknown_groups
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 
 
 async def check_other_groups(

@@ -19,7 +19,7 @@ from sluice.plan.replay.planning.target import destination_cluster, is_cross_clu
 from sluice.plan.replay.recreated_topics import skips_by_provenance
 from sluice.plan.restore import replays_with_old_offsets
 from sluice.plan.restored_topics import RestoredTopics
-from sluice.plan.stored_warnings import (
+from sluice.plan.warnings.stored_warnings import (
     add_warnings,
 )
 

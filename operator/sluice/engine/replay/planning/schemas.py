@@ -32,7 +32,7 @@ from sluice.plan.replay.planning.target import destination_cluster, is_cross_clu
 from sluice.plan.replay.planning.topics import split_by_source
 from sluice.plan.schema.compatibility import hash_text
 from sluice.plan.text import join_some
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.schema.record_schema_version_lookup import list_earlier_states
 from sluice.schema.schema import Schema, Schemas, VersionMapping
 from sluice.schema.schema_text_and_versions import SchemaText

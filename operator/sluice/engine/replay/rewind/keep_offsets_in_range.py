@@ -20,10 +20,10 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.tenants import find_tenant_error
 from sluice.journal.rewind_positions import read_marked_positions
 from sluice.kafka.errors import KafkaError
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.group.offset_notices import is_being_rewound, moved_to_start_notice
 from sluice.plan.read_only import is_read_only
+from sluice.plan.records.commit_metadata import carry_metadata
 from sluice.plan.replay.rewind.new_group_offsets import rewind_partitions
 from sluice.plan.replay.rewind.status_messages import UNDOABLE
 

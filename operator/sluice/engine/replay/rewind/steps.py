@@ -43,10 +43,10 @@ from sluice.journal.snapshot_lookup import look_up_snapshots
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.feature_support import require_support
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.group.snapshot_choice import NoSnapshot
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.records.commit_metadata import carry_metadata
 from sluice.plan.replay.ledger_key import hash_rewind
 from sluice.plan.replay.planning.delivery import explain_missing_confirmation
 from sluice.plan.replay.rewind import advance_approval, new_group_offsets
@@ -76,7 +76,7 @@ from sluice.plan.replay.rewind.status_messages import (
 from sluice.plan.replay.status_messages import ReplayReport, report_failed, report_suspended
 from sluice.plan.replay.suspend_resume_cancel import ControlAct, apply_control_tokens, wanted_state
 from sluice.plan.times import format_time
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 
 _PLANNED: Final = (ReplayPhase.PLANNED, ReplayPhase.AWAITING_APPROVAL)
 

@@ -33,8 +33,8 @@ from typing import Any, Final
 
 from sluice.api.body import labels_of
 from sluice.manifests import labels
-from sluice.plan.cluster.failover.termination_message import last_termination
-from sluice.plan.cluster.kafka_container_status import kafka_status
+from sluice.plan.cluster.nodes.kafka_container_status import kafka_status
+from sluice.plan.cluster.nodes.termination_message import last_termination
 
 _TOO_LATE: Final = timedelta(minutes=5)
 """After this time, Kafka has certainly noticed the death. It is far longer than a session because clocks differ."""

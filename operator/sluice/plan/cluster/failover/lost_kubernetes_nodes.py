@@ -16,7 +16,7 @@ from typing import Final
 
 from sluice.api.body import Body, labels_of, spec_of, status_of
 from sluice.api.failover import LostVolume
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState, PartitionState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeState, PartitionState
 from sluice.plan.text import format_count, join_some
 
 Label = tuple[str, str]

@@ -16,8 +16,8 @@ from sluice.api.failover import SickLeaderPolicy, SickLeaderStop
 from sluice.api.node_restart import NodeRestartState, RequestedRestart
 from sluice.api.reasons import Reason
 from sluice.manifests.names import PROBE_TOPIC
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeState, PartitionState
-from sluice.plan.cluster.sick_leader_objections import list_unasked_stop_objections
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeState, PartitionState
+from sluice.plan.cluster.restarts.sick_leader_objections import list_unasked_stop_objections
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_sentences, join_some

@@ -22,7 +22,7 @@ from enum import Enum, auto
 from typing import Final
 
 from sluice.manifests.names import PROBE_TOPIC
-from sluice.plan.cluster.node_and_kafka_state import KafkaState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 
 SAMPLE_WINDOW: Final = timedelta(seconds=45)

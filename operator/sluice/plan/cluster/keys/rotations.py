@@ -17,7 +17,7 @@ from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import milliseconds
 from sluice.api.keys import ClusterKeys
 from sluice.api.maintenance import MaintenanceWindow
-from sluice.plan.certificates import AUTHORITY_LIFETIME, LIFETIME
+from sluice.plan.cluster.keys.certificates import AUTHORITY_LIFETIME, LIFETIME
 from sluice.plan.maintenance_windows import maintenance_permission
 
 _OVERLAP: Final = timedelta(days=7)

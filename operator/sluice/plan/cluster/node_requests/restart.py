@@ -22,7 +22,7 @@ from sluice.api.node_restart import (
     hash_request,
     parse_restart,
 )
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState
 from sluice.plan.times import format_time
 
 _FROM_THE_PAST: Final = "the annotation was already set when the MessagingCluster was created or restored"

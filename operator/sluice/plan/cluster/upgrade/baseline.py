@@ -14,7 +14,7 @@ from statistics import median
 from typing import Final
 
 from sluice.api.upgrade import NodeBaseline, SteadyOffsets, Upgrade, UpgradeBaseline
-from sluice.plan.cluster.node_and_kafka_state import NodeState
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeState
 from sluice.plan.cluster.upgrade.client_refusals import Rates, measure_failure_rates
 from sluice.plan.cluster.upgrade.client_samples import (
     PARTS,

@@ -13,7 +13,7 @@ from datetime import datetime, timedelta
 from typing import Final, NamedTuple
 
 from sluice.api.upgrade import Upgrade, UpgradedNode
-from sluice.plan.cluster.node_and_kafka_state import KafkaState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState
 from sluice.plan.cluster.upgrade.rollback_cause import (
     Surroundings,
     find_outside_cause,

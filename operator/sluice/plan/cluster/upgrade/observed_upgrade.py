@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, without_idle_probes
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, without_idle_probes
 from sluice.plan.cluster.upgrade.client_samples import ClientSample
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, SoakWindow
 from sluice.plan.cluster.upgrade.soak import UpgradeNode

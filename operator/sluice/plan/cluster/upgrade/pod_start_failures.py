@@ -8,9 +8,9 @@ from typing import Any, Final
 
 from sluice.api.body import status_of
 from sluice.api.containers import OWN_PREFIX, OWN_VOLUMES
-from sluice.plan.cluster.failover.termination_message import termination_message
-from sluice.plan.cluster.kafka_container_status import is_serving, kafka_status, pod_condition
-from sluice.plan.cluster.pod_health import STUCK_REASONS
+from sluice.plan.cluster.nodes.kafka_container_status import is_serving, kafka_status, pod_condition
+from sluice.plan.cluster.nodes.termination_message import termination_message
+from sluice.plan.cluster.pods.pod_health import STUCK_REASONS
 
 _IMAGE_REASONS: Final = frozenset({"ErrImageNeverPull", "ErrImagePull", "ImagePullBackOff", "InvalidImageName"})
 _ENDED_BY_MACHINE: Final = frozenset({"Evicted", "NodeLost", "NodeShutdown", "Shutdown", "Terminated"})

@@ -12,7 +12,7 @@ from statistics import median
 from typing import Final
 
 from sluice.api.upgrade_analysis import Analysis
-from sluice.plan.cluster.node_and_kafka_state import KafkaState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoads
 from sluice.plan.cluster.upgrade.prometheus_analysis import QueryResults
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Final
 
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from sluice.api.upgrade import Upgrade, UpgradePhase, UpgradeStatus
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState, find_nodes_lost_in_restarts
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState, find_nodes_lost_in_restarts
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
 
 

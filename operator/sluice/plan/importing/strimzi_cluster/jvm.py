@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-from sluice.plan.cluster.volumes import quantity_bytes
+from sluice.plan.cluster.storage.volumes import quantity_bytes
 from sluice.plan.importing.strimzi_cluster.pod_templates import drop_empty
 from sluice.plan.importing.strimzi_cluster.report import FieldOutcome, FieldReport
 from sluice.plan.importing.strimzi_fields import StrimziFields

@@ -9,7 +9,7 @@ from itertools import count
 from typing import Any, Final
 
 from sluice.manifests import labels
-from sluice.plan.cluster.volumes import quantity_bytes
+from sluice.plan.cluster.storage.volumes import quantity_bytes
 from sluice.plan.importing.strimzi_cluster.jvm import convert_jvm
 from sluice.plan.importing.strimzi_cluster.pod_templates import LabelTranslation, convert_pod_template, drop_empty
 from sluice.plan.importing.strimzi_cluster.report import FieldOutcome, FieldReport, copy_marks

@@ -8,8 +8,8 @@ from typing import Final
 
 from sluice.api.broker_config import is_owned
 from sluice.api.logging import ROOT_LOGGER, SUPERVISOR_LOGGERS, LogLevel
-from sluice.plan.cluster.broker_config import COPIES, WHOLE, static_defaults
-from sluice.plan.cluster.setting_names import load_setting_names
+from sluice.plan.cluster.config.broker_config import COPIES, WHOLE, static_defaults
+from sluice.plan.cluster.config.setting_names import load_setting_names
 from sluice.plan.importing.strimzi_cluster.report import NOT_NEEDED, FieldOutcome, FieldReport
 from sluice.plan.importing.strimzi_fields import StrimziFields, format_setting
 from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS

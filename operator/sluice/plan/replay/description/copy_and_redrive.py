@@ -11,8 +11,8 @@ from sluice.api.replay_redrive import Destination, OnUnroutable, Redrive
 from sluice.api.replay_selection import Provenance
 from sluice.api.replay_spec import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_target import Target, TargetPartitioning
+from sluice.plan.approval.plan_description import PlanDescription, PlanFact, PlanTable
 from sluice.plan.offset_ranges import NO_OFFSETS
-from sluice.plan.plan_description import PlanDescription, PlanFact, PlanTable
 from sluice.plan.replay.description import schemas, selection
 from sluice.plan.replay.description.request import (
     describe_allowed_repeats,

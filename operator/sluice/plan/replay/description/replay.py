@@ -8,7 +8,7 @@ from typing import Final
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import ReplayPhase
 from sluice.api.replay_spec import Mode
-from sluice.plan.plan_description import PlanDescription, PlanFact
+from sluice.plan.approval.plan_description import PlanDescription, PlanFact
 from sluice.plan.replay.description.copy_and_redrive import describe_copy_or_redrive
 from sluice.plan.replay.description.rewind import describe_rewind_plan
 from sluice.plan.replay.description.selection import list_filters

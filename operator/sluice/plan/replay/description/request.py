@@ -10,7 +10,7 @@ from sluice.api.group_snapshots import GroupSnapshotAt
 from sluice.api.replay_range import End, Start
 from sluice.api.replay_rewind import RewindTo
 from sluice.api.replay_spec import ReplayJobSpec
-from sluice.plan.plan_description import PlanFact
+from sluice.plan.approval.plan_description import PlanFact
 from sluice.plan.times import format_rfc3339, to_utc
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from sluice.api.replay_rewind import SHOWN, Rewind, RewindStatus, RewindTopic, RewoundPosition
 from sluice.api.replay_spec import ReplayJobSpec
-from sluice.plan.plan_description import PlanDescription, PlanFact, PlanTable
+from sluice.plan.approval.plan_description import PlanDescription, PlanFact, PlanTable
 from sluice.plan.replay.description.request import (
     describe_allowed_repeats,
     describe_bound,

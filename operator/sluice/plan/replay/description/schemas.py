@@ -9,7 +9,7 @@ from sluice.api.choices import OnInvalid, VersionConversion
 from sluice.api.replay_plan import ReplayPlan, SchemaMapping, TopicPlan
 from sluice.api.replay_target import Target, TargetSchema
 from sluice.api.replay_validation import Samples, Validation
-from sluice.plan.plan_description import PlanFact
+from sluice.plan.approval.plan_description import PlanFact
 from sluice.plan.text import format_count
 
 _ON_INVALID: Final = {

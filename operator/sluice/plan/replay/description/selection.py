@@ -16,7 +16,7 @@ from sluice.api.replay_range import Range
 from sluice.api.replay_selection import HeaderSelection, KeySelection, Selection, SkipPresent, SkipPresentBy
 from sluice.api.replay_source import Source
 from sluice.api.replay_spec import Ordering, ReplayJobSpec
-from sluice.plan.plan_description import PlanFact
+from sluice.plan.approval.plan_description import PlanFact
 from sluice.plan.replay.chosen_positions import collect_offsets, format_positions
 from sluice.plan.replay.description.request import describe_bound, format_instant, list_all_partitions
 from sluice.plan.replay.planning.gaps import count_with_gaps

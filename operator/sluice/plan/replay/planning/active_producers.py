@@ -13,7 +13,7 @@ from typing import Final
 
 from sluice.plan.kafka_types import ProducerState, TopicPartition
 from sluice.plan.replay.planning.plan_input import milliseconds
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 LIVE_WITHIN: Final = timedelta(minutes=5)
 """A producer that wrote this recently counts as a live writer."""

@@ -23,7 +23,7 @@ from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_warnings import Ranges
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_ms
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _SKIP: Final = "To replay the available records, set spec.source.onExpired to Skip"
 

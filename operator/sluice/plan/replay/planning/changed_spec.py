@@ -34,9 +34,9 @@ from sluice.plan.replay.planning.earlier_replays import (
 from sluice.plan.replay.planning.frozen_plan import PlanResult, topic_plans, with_plan_hash
 from sluice.plan.replay.planning.gaps import read_gaps, with_gaps
 from sluice.plan.replay.planning.range_warnings import is_range_warning
-from sluice.plan.stored_warnings import read_warnings, with_warnings
 from sluice.plan.text import format_count, join_some
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.stored_warnings import read_warnings, with_warnings
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _MOST_NAMED: Final = 20
 _WHOLE: Final = "To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"

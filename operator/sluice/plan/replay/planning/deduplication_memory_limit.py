@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 MOST_ENTRIES: Final = 2_000_000
 """Keys and ids that one worker can track in all its partitions. Each takes 16 bytes, and briefly more in a merge."""

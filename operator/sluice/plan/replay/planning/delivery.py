@@ -10,9 +10,9 @@ from sluice.api.replay_redrive import Destination
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.replay_target import TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.records.key_partitioning import KeyPlacement
 from sluice.plan.text import format_count, name_items
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 
 @dataclass(frozen=True)

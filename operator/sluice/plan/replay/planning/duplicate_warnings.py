@@ -20,9 +20,9 @@ from sluice.plan.replay.planning.earlier_replays import (
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.range_warnings import quote_first_warning
 from sluice.plan.replay.planning.redrive import describe_targets, is_redrive_from_waiting
-from sluice.plan.stored_warnings import find_warnings
 from sluice.plan.text import format_count
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
+from sluice.plan.warnings.stored_warnings import find_warnings
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
 
 _MOST_NAMED: Final = 5
 _AGAIN: Final = ": this replay copies them again"

@@ -21,7 +21,7 @@ from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.schema_conversion import find_migrated_versions
 from sluice.plan.replay.planning.selection import reads_source_values
 from sluice.plan.text import name_items
-from sluice.plan.warning_codes import WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import WarningCode, warning_sentence
 from sluice.schema.record_schema_version_lookup import VersionFinder
 from sluice.schema.schema import Schema
 from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion

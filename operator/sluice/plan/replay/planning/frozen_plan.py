@@ -40,9 +40,9 @@ from sluice.plan.replay.planning.plan_input import (
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_warnings import Ranges, is_range_warning
-from sluice.plan.stored_warnings import add_warnings, read_warnings, with_warnings
 from sluice.plan.text import format_count
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, sort_by_weight, warning_sentence
+from sluice.plan.warnings.stored_warnings import add_warnings, read_warnings, with_warnings
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight, warning_sentence
 
 _SCHEMAS: Final = ("schema_hash", "source_schema_hash", "target_schema_hash", "schema_map")
 _OBJECT_BYTES: Final = 1_572_864

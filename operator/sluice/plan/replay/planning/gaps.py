@@ -12,8 +12,8 @@ from sluice.plan.offset_ranges import (
     format_by_partition,
     parse_by_partition,
 )
-from sluice.plan.stored_warnings import find_warnings
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.stored_warnings import find_warnings
+from sluice.plan.warnings.warning_codes import WarningCode
 
 
 def read_gaps(plan: ReplayPlan) -> dict[int, OffsetRanges]:

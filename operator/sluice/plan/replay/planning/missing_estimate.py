@@ -7,7 +7,7 @@ from typing import Final
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.text import format_count
-from sluice.plan.warning_codes import WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import WarningCode, warning_sentence
 
 _FEW_OFFSETS: Final = 10_000
 """A replay of up to this many offsets takes only moments."""

@@ -9,7 +9,7 @@ from sluice.api.replay_rewind import RESERVED_GROUPS
 from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.text import name_items
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 
 def find_other_groups(

@@ -15,7 +15,7 @@ from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.range_end import RangeTail
 from sluice.plan.replay.planning.residency import ANYWHERE, RegionBoundary
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.schema.schema import NO_SCHEMAS, Schemas
 
 DEFAULT_MAX_BATCH_BYTES: Final = 1_048_588

@@ -24,7 +24,7 @@ from sluice.plan.group.snapshot_choice import (
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.text import format_count
 from sluice.plan.times import FIRST_TIME, to_utc
-from sluice.plan.warning_codes import ReplayWarning
+from sluice.plan.warnings.warning_codes import ReplayWarning
 
 _BOUNDS: Final = ("from_", "to")
 

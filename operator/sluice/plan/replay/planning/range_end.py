@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from sluice.plan.offset_at_time import RecordTimes
+from sluice.plan.records.offset_at_time import RecordTimes
 
 BYTES_BEHIND: Final = 1024 * 1024
 """Bytes that are read directly behind the offset that Kafka finds for a range's end time."""

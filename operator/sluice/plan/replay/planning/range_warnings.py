@@ -8,7 +8,7 @@ from typing import Final
 
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.offset_at_time import DeletedRecords, TimeBounds
+from sluice.plan.records.offset_at_time import DeletedRecords, TimeBounds
 from sluice.plan.replay.planning.plan_input import (
     OpenTransaction,
     PlanInput,
@@ -16,14 +16,14 @@ from sluice.plan.replay.planning.plan_input import (
     milliseconds,
 )
 from sluice.plan.replay.planning.range import AskedBounds
-from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_undated_range
-from sluice.plan.stored_warnings import (
+from sluice.plan.text import format_count, name_items
+from sluice.plan.times import describe_duration, format_day, format_rfc3339, guess_time, to_utc
+from sluice.plan.warnings.start_warnings import warn_of_deleted_start, warn_of_undated_range
+from sluice.plan.warnings.stored_warnings import (
     find_warnings,
     read_warnings,
 )
-from sluice.plan.text import format_count, name_items
-from sluice.plan.times import describe_duration, format_day, format_rfc3339, guess_time, to_utc
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
 
 Ranges = Mapping[int, tuple[int, int]]
 """Start and end by partition."""

@@ -14,13 +14,13 @@ from sluice.api.replay_redrive import Destination
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.key_partitioning import must_redrive_by_key
 from sluice.plan.problem import Problem
+from sluice.plan.records.key_partitioning import must_redrive_by_key
 from sluice.plan.replay.planning import target as replay_target
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.range import has_waiting_start, starts_at_waiting
 from sluice.plan.text import join_alternatives, join_some
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _OF_KAFKA: Final = frozenset(
     {"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata"}

@@ -19,9 +19,9 @@ from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.replay.planning.earlier_replays import NO_ID, EarlierReplay
 from sluice.plan.replay.planning.gaps import list_planned_offsets, read_gaps
-from sluice.plan.stored_warnings import find_warnings
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
+from sluice.plan.warnings.stored_warnings import find_warnings
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
 
 _MOST_TAKERS: Final = 3
 """Redrives that are named as having taken dead letters."""

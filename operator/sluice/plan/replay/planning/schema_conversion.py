@@ -24,7 +24,7 @@ from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.target import is_cross_cluster
 from sluice.plan.schema.compatibility import hash_text
 from sluice.plan.text import format_count, join_some
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, sort_by_weight, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight, warning_sentence
 from sluice.schema.format_interface import ChangeVerdict, MigrationChanges, SchemaDifference
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
 from sluice.schema.record_schema_version_lookup import VersionFinder

@@ -16,7 +16,7 @@ from sluice.api.replay_validation import Samples
 from sluice.cel.expressions import compile_cel
 from sluice.cel.regex import compile_regex
 from sluice.plan.text import join_some, name_items
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 from sluice.schema.record_schema_version_lookup import LIST_VERSIONS, VersionFinder
 from sluice.schema.schema import Schema, Schemas, check_schema, compile_schema
 

@@ -12,7 +12,7 @@ from sluice.api.replay_target import Target, TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replay.planning.active_producers import LIVE_WITHIN
 from sluice.plan.text import format_count, join_some
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _MOST_WRITERS: Final = 2
 """The producers that a refusal lists. One producer appears once for each partition that it writes to."""

@@ -12,7 +12,7 @@ from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES, Plan
 from sluice.plan.replay.planning.selection import count_provenance_bytes, selects_only_keyed
 from sluice.plan.text import name_items
 from sluice.plan.times import describe_duration, format_day
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _A_DAY_MS: Final = 86_400_000
 _USUAL_BATCH_LIMIT: Final = 1_000_000

@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 
 from sluice.api.objects import ReplayJob
 from sluice.api.replay_rewind import Rewind
-from sluice.plan.approval import broken_glass, decide_approval
+from sluice.plan.approval.approvers import broken_glass, decide_approval
 from sluice.plan.late_requests import REQUEST_LIMIT
 from sluice.plan.replay.rewind.new_group_offsets import (
     RewindInput,
@@ -23,7 +23,7 @@ from sluice.plan.replay.rewind.new_group_offsets import (
 )
 from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import format_time
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 
 def has_fixed_target(rewind: Rewind) -> bool:

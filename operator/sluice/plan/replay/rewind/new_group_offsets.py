@@ -13,7 +13,6 @@ from sluice.api.choices import OnExpired
 from sluice.api.group_snapshots import GroupSnapshotAt, SnapshotAt
 from sluice.api.replay_rewind import RESERVED_GROUPS, Edge, Rewind, RewindTopic
 from sluice.manifests.names import content_hash
-from sluice.plan.commit_metadata import carry_metadata
 from sluice.plan.group.snapshot import OffsetMetadata, Positions, Snapshot
 from sluice.plan.group.snapshot_choice import (
     Reference,
@@ -24,14 +23,15 @@ from sluice.plan.group.snapshot_choice import (
 )
 from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import DeletedRecords, TimeStart, list_deleted_records
+from sluice.plan.records.commit_metadata import carry_metadata
+from sluice.plan.records.offset_at_time import DeletedRecords, TimeStart, list_deleted_records
 from sluice.plan.replay.rewind import rewind_warnings
 from sluice.plan.replay.rewind.active_clients import ActiveClients, describe_other_clients
-from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_group_starts
 from sluice.plan.streams_applications import is_repartition_of
 from sluice.plan.text import describe_partitions, format_count, name_items
 from sluice.plan.times import to_utc
-from sluice.plan.warning_codes import ReplayWarning, WarningCode, sort_by_weight
+from sluice.plan.warnings.start_warnings import warn_of_deleted_start, warn_of_group_starts
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight
 
 MAX_COMMIT_BYTES: Final = 900_000
 """All positions are committed at once, which Kafka writes as one batch of its topic of offsets: 1 MiB by default."""

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 from sluice.api.replay_rewind import SHOWN, RewindStatus, RewoundPosition
 from sluice.plan.replay.rewind.new_group_offsets import PositionMove, RewindPlan, Targets
-from sluice.plan.stored_warnings import (
+from sluice.plan.text import format_count, name_items
+from sluice.plan.warnings.stored_warnings import (
     with_warnings,
 )
-from sluice.plan.text import format_count, name_items
-from sluice.plan.warning_codes import WarningCode, list_texts, sort_by_weight
+from sluice.plan.warnings.warning_codes import WarningCode, list_texts, sort_by_weight
 
 
 def rewind_status(plan: RewindPlan, *, snapshot: bool) -> RewindStatus:

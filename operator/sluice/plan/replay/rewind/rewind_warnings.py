@@ -10,7 +10,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.rewind.active_clients import ActiveClients
 from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import format_duration, format_rfc3339, guess_time
-from sluice.plan.warning_codes import WarningCode, warning_sentence
+from sluice.plan.warnings.warning_codes import WarningCode, warning_sentence
 
 _NAMED: Final = 5
 """Topics that a warning names."""

@@ -22,11 +22,11 @@ from sluice.plan.replay.rewind.plan_status import (
 )
 from sluice.plan.replay.rewind.rewind_warnings import warn_of_active_group
 from sluice.plan.replay.status_messages import ReplayReport, ReplayStanding, report_end, report_planned, report_refused
-from sluice.plan.stored_warnings import (
+from sluice.plan.times import format_duration, format_time
+from sluice.plan.warnings.stored_warnings import (
     add_warnings,
 )
-from sluice.plan.times import format_duration, format_time
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 
 _OF_MISSED_RECORDS: Final = (WarningCode.START_DELETED, WarningCode.UNDATED_RECORDS)
 BUSY_SECONDS: Final = 2.0

@@ -15,9 +15,9 @@ from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodesView
 from sluice.engine.cluster.upgrade.restarts import node_states
 from sluice.manifests import labels
 from sluice.manifests.node import Node
-from sluice.plan.cluster.addresses import Addresses
-from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
-from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.listeners.addresses import Addresses
+from sluice.plan.cluster.nodes.desired_kafka_nodes import LeftoverNode
+from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.problem import Problem
 from tests.unit.engine.cluster.clusters import POOL, make_cluster

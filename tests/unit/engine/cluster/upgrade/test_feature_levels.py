@@ -15,9 +15,9 @@ from sluice.engine.runtime.errors import ChangedError
 from sluice.manifests import names
 from sluice.manifests.labels import cluster_labels
 from sluice.manifests.metadata import decode_secret
-from sluice.plan.cluster import identity
-from sluice.plan.cluster.kafka_version import target_version
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.nodes import identity
+from sluice.plan.cluster.nodes.kafka_version import target_version
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from tests.unit.engine.cluster.clusters import DEMO, list_ready_nodes, load_objects
 from tests.unit.engine.world import World

@@ -14,9 +14,9 @@ from sluice.engine.cluster.upgrade.restarts import find_cold_brokers, node_state
 from sluice.kube import pki
 from sluice.manifests import labels, names, node_files
 from sluice.manifests.node import Node
-from sluice.plan.cluster.kafka_container_status import serving_since
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
-from sluice.plan.cluster.pod_health import pod_health, unready_since
+from sluice.plan.cluster.nodes.kafka_container_status import serving_since
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.pods.pod_health import pod_health, unready_since
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 
 NOW = datetime(2026, 11, 24, tzinfo=UTC)

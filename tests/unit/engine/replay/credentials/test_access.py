@@ -16,7 +16,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.metadata import encode_secret_data
 from sluice.manifests.workers import CREDENTIALS_SINCE
 from sluice.plan.replay.ledger_key import run_name
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.simulation.kafka import Acl
 from tests.support.lifetime import Lifetime
 from tests.support.plan_warnings import codes_of, texts_of

@@ -14,7 +14,7 @@ from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.planning.changed_spec import warn_of_continuation
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
 from tests.unit.engine.replay.planning.failed_replays import (
     FAILS,

@@ -13,14 +13,14 @@ import pytest
 from sluice.api.objects import Key
 from sluice.api.replay import ReplayJobSpec
 from sluice.journal.ledger import LedgerEntry, LedgerState
-from sluice.plan.plan_description import PlanFact
+from sluice.plan.approval.plan_description import PlanFact
 from sluice.plan.replay.description.schemas import describe_planned_schemas
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning import selection
 from sluice.plan.replay.planning.frozen_plan import _hashed_content, with_plan_hash, with_schemas_of
 from sluice.plan.replay.planning.migration_changes import LISTS
 from sluice.plan.replay.planning.schema_conversion import warn_of_dropped_fields
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
 from tests.support.schema_registry import StandInRegistry
 from tests.unit.engine.replay.planning.schema_versions import (

@@ -9,7 +9,7 @@ import pytest
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.plan.replay.planning import selection
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.schema.schema import find_schema_error
 from tests.simulation.kafka import NO_TIMESTAMP, NewRecord
 from tests.support.plan_warnings import codes_of, texts_of

@@ -9,7 +9,7 @@ import pytest
 
 from sluice.kafka.retention import read_retention_inventory
 from sluice.plan.times import format_time
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.simulation.kafka import NewRecord
 from tests.unit.engine.replay.replays import make_replay_world
 from tests.unit.engine.world import NOW, World

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import texts_of
 from tests.unit.engine.replay.replays import make_replay_world, put_topic, start_replay
 

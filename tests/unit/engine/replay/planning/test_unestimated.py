@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from sluice.engine.replay.planning import estimate
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import texts_of
 from tests.unit.engine.replay.replays import make_replay_world
 from tests.unit.engine.world import World

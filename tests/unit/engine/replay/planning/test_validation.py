@@ -21,7 +21,7 @@ from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.position.offset_metadata import Counts, invalid_sample
 from sluice.plan.replay.progress import CommittedPosition
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.schema.schema import Schema, Schemas
 from sluice.worker.assignment import KafkaAccess
 from sluice.worker.selection.record_rules import DeadLetterTopic, ValueRule

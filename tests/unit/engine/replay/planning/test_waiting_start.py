@@ -16,7 +16,7 @@ from sluice.plan.replay.planning.redrive import warn_of_sending_elsewhere
 from sluice.plan.replay.planning.redrive_start_offsets import warn_of_unroutable_before_start
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.engine.replay.planning.failed_replays import delete, message
 from tests.unit.engine.replay.replays import JOB, add_source, write_records

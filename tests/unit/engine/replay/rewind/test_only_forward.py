@@ -9,7 +9,7 @@ import pytest
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.plan.replay.ledger_key import hash_rewind, ledger_key
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.unit.engine.replay.replays import put_cluster
 from tests.unit.engine.replay.rewind.approvals import approve, get_plan, request
 from tests.unit.engine.world import World

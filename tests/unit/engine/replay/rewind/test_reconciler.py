@@ -14,7 +14,7 @@ from sluice.engine.replay.rewind import steps as engine
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal import ledger
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.lifetime import KilledError, Lifetime
 from tests.support.plan_warnings import texts_of
 from tests.unit.engine.replay.replays import JOB, put_cluster, put_object, write_records

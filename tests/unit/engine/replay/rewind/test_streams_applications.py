@@ -2,7 +2,7 @@
 
 import pytest
 
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of
 
 

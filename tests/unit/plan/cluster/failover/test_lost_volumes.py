@@ -16,7 +16,7 @@ from sluice.plan.cluster.failover.lost_kubernetes_nodes import (
     StrandedNode,
     plan_lost_volume,
 )
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
 
 REPLACE = LostVolume.REPLACE

@@ -10,7 +10,6 @@ import pytest
 
 from sluice.api.failover import SickLeaderPolicy, SickLeaderStop
 from sluice.api.node_restart import NodeRestartState, RequestedRestart
-from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, plan_budget
 from sluice.plan.cluster.failover.sick_leader_stops import (
     LeaveSickLeader,
     StopSickLeader,
@@ -19,8 +18,9 @@ from sluice.plan.cluster.failover.sick_leader_stops import (
     plan_unasked_stop,
     track_stops,
 )
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
-from sluice.plan.cluster.restart_gate import RestartNode, RestartWait, plan_requested_restart, plan_restart
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
+from sluice.plan.cluster.restarts.evictions import NO_EVICTIONS, EvictionBudget, plan_budget
+from sluice.plan.cluster.restarts.restart_gate import RestartNode, RestartWait, plan_requested_restart, plan_restart
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
 from sluice.plan.times import format_time
 

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sluice.plan.cluster.failover.sick_leaders import OffsetSample, Suspect, find_suspects, is_sick
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, PartitionState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, PartitionState
 from sluice.plan.kafka_types import PartitionDescription, QuorumDescription, TopicDescription, TopicPartition
 
 Layout = Mapping[str, tuple[str, str]]

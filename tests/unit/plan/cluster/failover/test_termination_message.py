@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from sluice.plan.cluster.failover.termination_message import (
+from sluice.plan.cluster.nodes.termination_message import (
     DiskTrouble,
     FullDisk,
     describe_termination,

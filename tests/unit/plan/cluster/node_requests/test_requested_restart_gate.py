@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth
-from sluice.plan.cluster.restart_gate import RestartNode, RestartWait, plan_requested_restart
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
+from sluice.plan.cluster.restarts.restart_gate import RestartNode, RestartWait, plan_requested_restart
 from tests.unit.plan.cluster.node_states import kafka, node, partition, quorum
 
 ALL = {0, 1, 2}

@@ -5,8 +5,8 @@ from __future__ import annotations
 from datetime import timedelta
 
 from sluice.api.upgrade import UpgradePhase
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, PartitionState
-from sluice.plan.cluster.restart_gate import RestartWait
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, PartitionState
+from sluice.plan.cluster.restarts.restart_gate import RestartWait
 from sluice.plan.cluster.upgrade.rollback_cause import list_disturbances
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import Fleet

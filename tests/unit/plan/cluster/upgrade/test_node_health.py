@@ -7,8 +7,8 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
-from sluice.plan.cluster.restart_gate import RestartWait
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.restarts.restart_gate import RestartWait
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults

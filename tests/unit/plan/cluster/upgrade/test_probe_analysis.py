@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from sluice.api.upgrade_analysis import Analysis
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, PartitionState
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, PartitionState
 from sluice.plan.cluster.upgrade.baseline import measure_latencies
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, SoakWindow, assess_probes, with_latest_failures
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from sluice.api.upgrade import UpgradeCause, UpgradePhase
 from sluice.api.upgrade_analysis import Analysis, Query
-from sluice.plan.cluster.node_and_kafka_state import NodeHealth, NodeState
-from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartWait
+from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
+from sluice.plan.cluster.restarts.restart_gate import NodesUpToDate, RestartWait
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, assess_probe_failures

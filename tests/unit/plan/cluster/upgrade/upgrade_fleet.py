@@ -8,8 +8,8 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from sluice.api.upgrade import Canary, Step, Upgrade, UpgradePhase, UpgradeStatus
-from sluice.plan.cluster.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
-from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode
+from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
+from sluice.plan.cluster.restarts.restart_gate import NodesUpToDate, RestartNode
 from sluice.plan.cluster.upgrade import node_revisions, steps
 from sluice.plan.cluster.upgrade.client_samples import ClientSample
 from sluice.plan.cluster.upgrade.node_revisions import NodeRevisions, RevisionAssignment, asks_for_same_spec

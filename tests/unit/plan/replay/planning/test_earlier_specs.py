@@ -35,10 +35,10 @@ from sluice.plan.replay.planning.earlier_replays import (
 )
 from sluice.plan.replay.planning.frozen_plan import PlanResult
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.plan.stored_warnings import (
+from sluice.plan.warnings.stored_warnings import (
     with_warnings,
 )
-from sluice.plan.warning_codes import WarningCode, list_texts
+from sluice.plan.warnings.warning_codes import WarningCode, list_texts
 from tests.support.plan_warnings import warnings_of
 
 NOW = datetime(2026, 11, 24, 12, tzinfo=UTC)

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sluice.plan.offset_at_time import RecordTimes, sample_offsets
+from sluice.plan.records.offset_at_time import RecordTimes, sample_offsets
 from sluice.plan.replay.planning.range_end import RangeTail, find_range_tail
 
 TO = 1000

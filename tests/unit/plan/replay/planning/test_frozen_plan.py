@@ -24,8 +24,8 @@ from sluice.plan.replay.planning.range_warnings import (
     describe_short_retention,
     warn_of_future_end,
 )
-from sluice.plan.start_warnings import warn_of_deleted_start
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.start_warnings import warn_of_deleted_start
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, ranges, spec
 

@@ -10,7 +10,7 @@ import pytest
 from sluice.plan.replay.planning.deduplication_memory_limit import warn_of_many_keys
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.planning.plan_input import SourcePartition
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import texts_of, warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import NOW, make_input, spec
 

@@ -16,7 +16,7 @@ from sluice.plan.replay.planning.frozen_plan import plan_replay, topic_plans, wi
 from sluice.plan.replay.planning.plan_input import PlanInput, SourcePartition
 from sluice.plan.replay.planning.residency import RegionBoundary
 from sluice.plan.replay.planning.target import position_topics
-from sluice.plan.start_warnings import warn_of_deleted_start
+from sluice.plan.warnings.start_warnings import warn_of_deleted_start
 from sluice.schema.schema import Schema, Schemas
 from tests.support.plan_warnings import warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, spec, topic

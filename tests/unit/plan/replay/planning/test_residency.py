@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sluice.plan.admission import ClusterView, list_refusals
+from sluice.plan.admission.rules import ClusterView, list_refusals
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.planning.residency import (
     ANYWHERE,

@@ -16,7 +16,7 @@ from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.planning.selection import reads_target, replay_mark
 from sluice.plan.replay.planning.topics import extra_read_topics, written_topics
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.worker.selection.record_rules import NO_RULES, BytesMatch, HeaderRule, RecordRules
 from tests.support.plan_warnings import codes_of
 from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, spec

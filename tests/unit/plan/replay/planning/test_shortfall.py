@@ -14,7 +14,7 @@ from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.planning.plan_input import SourcePartition, milliseconds
 from sluice.plan.replay.planning.range_end import RangeTail
 from sluice.plan.replay.planning.range_warnings import describe_unread_offsets, explain_empty_plan
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.support.plan_warnings import warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import NOW, make_input, spec
 

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.plan.replay.planning.frozen_plan import explain_large_plan
-from sluice.plan.stored_warnings import with_warnings
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.stored_warnings import with_warnings
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 
 
 def plan(partitions: int) -> ReplayPlan:

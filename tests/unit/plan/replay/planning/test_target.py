@@ -11,7 +11,7 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.planning.target import warn_of_distribution_by_key
-from sluice.plan.warning_codes import WarningCode
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, spec
 

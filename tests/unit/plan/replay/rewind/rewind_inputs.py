@@ -10,7 +10,7 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_rewind import Rewind
 from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.kafka_types import GroupDescription, PartitionDescription, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import TimeStart
+from sluice.plan.records.offset_at_time import TimeStart
 from sluice.plan.replay.rewind.new_group_offsets import PartitionBounds, RewindInput, RewindPlan, plan_rewind
 
 NOW = datetime(2026, 11, 24, 12, tzinfo=UTC)

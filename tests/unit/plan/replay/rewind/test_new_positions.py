@@ -17,7 +17,7 @@ from sluice.plan.kafka_types import (
     GroupMember,
     TopicPartition,
 )
-from sluice.plan.offset_at_time import TimeStart
+from sluice.plan.records.offset_at_time import TimeStart
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.rewind import rewind_warnings as sentences
 from sluice.plan.replay.rewind.active_clients import find_members
@@ -33,8 +33,8 @@ from sluice.plan.replay.rewind.new_group_offsets import (
     rewind_partitions,
 )
 from sluice.plan.replay.rewind.plan_status import rewind_status, summarize_rewind
-from sluice.plan.start_warnings import warn_of_deleted_start
-from sluice.plan.warning_codes import ReplayWarning, WarningCode
+from sluice.plan.warnings.start_warnings import warn_of_deleted_start
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.support.plan_warnings import codes_of, texts_of
 from tests.unit.plan.replay.rewind.rewind_inputs import NOW, make_input, place, plan_of, rewind, spec, topic
 

@@ -1,0 +1,67 @@
+"""A listener that leaves the spec: who takes over its addresses, what the status lists, and what admission warns of."""
+
+import pytest
+
+from sluice.api.cluster import ListenerStatus
+from sluice.api.listener import Listener
+from sluice.plan.cluster.listeners.addresses import Addresses
+from sluice.plan.cluster.listeners.listener_changes import warn_of_listener_changes
+from sluice.plan.cluster.listeners.removed_listeners import RemovedListener, list_listener_statuses, list_successors
+
+INSIDE = {"name": "old", "port": 9093}
+NODE_PORTS = INSIDE | {"type": "NodePort", "advertisedHost": "nodes.example.com", "nodePorts": {"0": 30100}}
+ROUTE = {"parentRefs": [{"name": "edge"}], "bootstrapHost": "k.example.com", "brokerHost": "k-{nodeId}.example.com"}
+ROUTED = INSIDE | {"type": "TLSRoute", "tlsRoute": ROUTE}
+
+
+@pytest.mark.parametrize(
+    ("listener", "address", "succeeds"),
+    [
+        (NODE_PORTS, "nodes.example.com:30100", True),
+        (NODE_PORTS, "nodes.example.com:30200", False),
+        (NODE_PORTS | {"port": 9094}, "nodes.example.com:30100", False),
+        (ROUTED, "k-0.example.com:443", True),
+        (ROUTED, "demo-old-0.kafka.svc:9093", False),
+        (INSIDE, "demo-old-0.kafka.svc:9093", False),
+    ],
+)
+def test_only_a_listener_with_the_same_address_and_port_serves_the_clients_of_a_previous_one(
+    listener, address, succeeds
+):
+    removed = RemovedListener("old", frozenset({9093}), {"demo-old-0": address})
+    new = Listener.model_validate(listener | {"name": "new"})
+    assert list_successors([new], [removed], [0]) == ({"new"} if succeeds else set())
+
+
+def test_after_a_rollback_the_status_lists_the_old_listener_in_place_of_the_new_one():
+    before = [ListenerStatus(name=name, bootstrap_servers=f"{name}:1") for name in ("new", "old", "older")]
+    addresses = Addresses(
+        advertised={}, bootstrap={"new": "new:1"}, hosts={}, removed=frozenset({"old"}), abandoned=frozenset({"new"})
+    )
+    assert list_listener_statuses([Listener(name="new", port=9093)], before, addresses, served=()) == [before[1]]
+
+
+def list_warnings(old, new):
+    pool = {"name": "a", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}
+    body, old_body = ({"spec": {"nodePools": [pool], "listeners": [listener]}} for listener in (new, old))
+    return list(warn_of_listener_changes(body, old_body))
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "warning"),
+    [
+        (INSIDE, INSIDE | {"name": "new"}, "listener old is no longer in the spec"),
+        (NODE_PORTS, NODE_PORTS | {"name": "new", "port": 9094}, "Set its port to 9093"),
+        (NODE_PORTS, INSIDE, "changing type of listener old"),
+        (NODE_PORTS, NODE_PORTS | {"nodePorts": {"0": 30200}}, "changing nodePorts"),
+        (ROUTED, ROUTED | {"tlsRoute": ROUTE | {"bootstrapHost": "b.example.com"}}, "tlsRoute.bootstrapHost"),
+    ],
+)
+def test_admission_warns_where_clients_lose_an_address(old, new, warning):
+    [found] = list_warnings(old, new)
+    assert warning in found
+
+
+def test_admission_is_silent_where_the_old_addresses_keep_working():
+    assert not list_warnings(INSIDE, INSIDE | {"port": 9094})
+    assert not list_warnings(NODE_PORTS, NODE_PORTS | {"nodePorts": {"0": 30100, "1": 30101}})
