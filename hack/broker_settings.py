@@ -12,7 +12,7 @@ from hack.cache import ROOT
 from hack.jars import kafka_jars
 from sluice.versions import KAFKA_VERSIONS
 
-FILE: Final = ROOT / "operator" / "sluice" / "plan" / "cluster" / "broker_settings.json"
+FILE: Final = ROOT / "operator" / "sluice" / "plan" / "cluster" / "config" / "broker_settings.json"
 _PROGRAM: Final = Path(__file__).with_name("BrokerSettings.java")
 
 

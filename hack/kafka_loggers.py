@@ -17,7 +17,7 @@ from hack.cache import ROOT
 from hack.jars import broker_jars
 from sluice.versions import KAFKA_VERSIONS
 
-FILE: Final = ROOT / "operator" / "sluice" / "plan" / "cluster" / "kafka_loggers.json"
+FILE: Final = ROOT / "operator" / "sluice" / "plan" / "cluster" / "config" / "kafka_loggers.json"
 _JARS: Final = ("kafka*.jar", "jose4j-*.jar", "metrics-*.jar", "sluice-*.jar")
 _SIGNS: Final = (b"org/slf4j/Logger", b"kafka/utils/Logging", b"com/typesafe/scalalogging")
 _UTF8, _LONG, _DOUBLE, _CLASS = 1, 5, 6, 7

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import platform
 import shutil
@@ -16,7 +17,8 @@ from typing import Any, Final
 import pytest
 
 from e2e.support.environment import ROOT, load_command, run
-from hack.cache import cached_folder
+from e2e.support.moved_modules import add_current_names, list_moved_modules
+from hack.cache import cached_folder, cached_state
 
 FIRST: Final = "e05a022"
 """Commit of release 0.1.0."""
@@ -41,6 +43,7 @@ _VERSIONS: Final = {
     FIFTH: "0.5.0",
 }
 """The version with which each release's images are built."""
+_PACKAGE: Final = "operator/sluice"
 _VERSION: Final = "operator/sluice/__init__.py"
 _CHART: Final = "helm/sluice"
 _IMAGES: Final = "build/images"
@@ -127,9 +130,15 @@ def _build(commit: str, target: Path) -> None:
 
 
 def find_release_code(commit: str) -> Path:
-    """The folder in the cache with the files of a release, ready to be run."""
-    cached = cached_folder(f"release-code-{commit}", commit, lambda folder: unpack_release(commit, folder / "code"))
-    return (cached / "code").resolve()
+    """The folder in the cache with the files of a release, whose modules can be imported by their current names too."""
+    moves = list_moved_modules(ROOT / _PACKAGE)
+
+    def fill(folder: Path) -> None:
+        unpack_release(commit, folder / "code")
+        add_current_names(folder / "code" / _PACKAGE, moves)
+
+    stamp = hashlib.sha256(json.dumps([commit, moves]).encode()).hexdigest()
+    return (cached_state(f"release-code-{commit}", stamp, fill) / "code").resolve()
 
 
 def unpack_release(commit: str, folder: Path) -> None:

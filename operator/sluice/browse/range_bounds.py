@@ -21,7 +21,7 @@ from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange, clamp_
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.records.offset_at_time import TimeBounds
-from sluice.plan.replay import range_parsing as replay_range_parsing
+from sluice.plan.replay import range_parsing
 from sluice.plan.replay.planning import range as planned
 from sluice.plan.text import name_items
 from sluice.plan.times import format_rfc3339, guess_time
@@ -140,8 +140,8 @@ def _parse_range(typed: tuple[str | None, str | None], whole: ResolvedRange, now
     highest = max(span.end for span in whole.spans)
     partitions = list(dict.fromkeys(span.partition for span in whole.spans))
     try:
-        first = _parse("--from", from_text, replay_range_parsing.EARLIEST, now, highest)
-        last = _parse("--to", to_text, replay_range_parsing.LATEST, now, highest)
+        first = _parse("--from", from_text, range_parsing.EARLIEST, now, highest)
+        last = _parse("--to", to_text, range_parsing.LATEST, now, highest)
         model = Range.model_validate({"from": first, "to": last, "partitions": partitions})
     except ValidationError as error:
         raise InvalidRangeError(f"the range is invalid: {'; '.join(problems(error))}") from error
@@ -241,7 +241,7 @@ class _OffsetFinder:
 def _list_warnings(request: _RequestedRange, starts: _RangeStarts, *, may_miss_late: bool) -> Iterator[str]:
     for flag, text, other in (("--from", request.from_text, request.last), ("--to", request.to_text, request.first)):
         is_other_a_time = "ago" in other or "time" in other
-        if replay_range_parsing.parse_bare_number(text) is not None and is_other_a_time:
+        if range_parsing.parse_bare_number(text) is not None and is_other_a_time:
             yield (
                 f"{flag} {text} is treated as an offset, although the other end of the range is a time. If you meant "
                 f"a time in the past, add a unit: {text}h"
@@ -260,22 +260,22 @@ def _name_partitions(places: Iterable[TopicPartition]) -> str:
 
 
 def _parse(flag: str, text: str | None, named: str, now: datetime, highest: int) -> Mapping[str, Any]:
-    number = replay_range_parsing.parse_bare_number(text)
+    number = range_parsing.parse_bare_number(text)
     if number is not None and number > highest and (time := guess_time(number)) is not None:
         raise ValueError(
             f"{flag} {text} may be an offset or the time {format_rfc3339(time)}: write offset:{text} or time:{text}"
         )
-    return replay_range_parsing.parse_copy_bound(flag, text or named, named, now)
+    return range_parsing.parse_copy_bound(flag, text or named, named, now)
 
 
 def _freeze(bound: Mapping[str, Any], time: datetime | None) -> str | None:
     """A bound as it is typed, so that it means the same tomorrow; None for the edge of a partition."""
     if "offset" in bound:
-        return f"{replay_range_parsing.OFFSET if guess_time(bound['offset']) else ''}{bound['offset']}"
+        return f"{range_parsing.OFFSET if guess_time(bound['offset']) else ''}{bound['offset']}"
     if at := bound.get("snapshotAt"):
-        return f"{replay_range_parsing.SNAPSHOT}{at['group']}@{at['time']}"
+        return f"{range_parsing.SNAPSHOT}{at['group']}@{at['time']}"
     if "snapshot" in bound:
-        return f"{replay_range_parsing.SNAPSHOT}{bound['snapshot']}"
+        return f"{range_parsing.SNAPSHOT}{bound['snapshot']}"
     return None if time is None else format_rfc3339(time)
 
 

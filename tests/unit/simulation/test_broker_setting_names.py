@@ -13,9 +13,8 @@ def test_a_topic_setting_is_rejected_and_a_cluster_that_already_has_it_reports_i
         assert not simulation.edit(CLUSTER, {"config": {"retention.ms": "2592000000"}})
         assert any(ADVICE in notice.text for notice in simulation.find_notices(CLUSTER))
 
-        with patch(
-            "sluice.plan.admission.spec_mistakes.find_misplaced_settings", return_value={}
-        ):  # as earlier releases did
+        # Earlier releases accepted these settings.
+        with patch("sluice.plan.admission.spec_mistakes.find_misplaced_settings", return_value={}):
             simulation.cluster.config["retention.ms"] = "2592000000"
             simulation.changes.change_static_setting(restarted=0)
         simulation.cluster.settle()

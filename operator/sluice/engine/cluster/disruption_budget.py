@@ -4,7 +4,8 @@ No pod may be evicted until the previously evicted broker has caught up.
 
 Kubernetes counts a broker as available as soon as it listens. If the next machine were drained then, partitions with
 replicas on both would have too few in sync. A follower can also fall behind while its pod stays ready. So each
-reconciliation checks the in-sync replicas, and writes the budget that `sluice.plan.cluster.restarts.evictions` decides on.
+reconciliation checks the in-sync replicas, and writes the budget that `sluice.plan.cluster.restarts.evictions` decides
+on.
 """
 
 from __future__ import annotations

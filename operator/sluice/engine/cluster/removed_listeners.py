@@ -1,4 +1,4 @@
-"""Services and routes of the listeners that have left the spec (see `sluice.plan.cluster.listeners.removed_listeners`)."""
+"""Services and routes of the listeners that have left the spec (see `plan.cluster.listeners.removed_listeners`)."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """The admission rules that need more than Sluice's own objects, and what ``kubectl sluice check`` reports instead.
 
 A *lookup* is a rule that queries Kubernetes or a schema registry, or that takes too long for the event loop. `LOOKUPS`
-lists the lookups of each kind. The webhook (``handlers/kinds.py``) and ``check`` (``plan/admission/manifest_check.py``) both go
-through that list, and the type checker fails until both handle a new entry.
+lists the lookups of each kind. The webhook (``handlers/kinds.py``) and ``check`` (``plan/admission/manifest_check.py``)
+both go through that list, and the type checker fails until both handle a new entry.
 
 ``check`` has no cluster, so it reports a rule as unchecked if the rule could refuse the change at hand. The functions
 below decide that, also for the rules that depend on a status, on Kafka or on the user's permissions.

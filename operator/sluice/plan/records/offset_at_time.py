@@ -5,7 +5,8 @@ dated far ahead of its neighbours. Kafka passes over records without a timestamp
 
 When in doubt, a reader starts earlier and a deletion stops earlier. So Sluice never moves a start past a record that is
 dated at or after the time, however wrong its date looks. `sluice.kafka.offset_at_time` reads the records, and
-`sluice.plan.warnings.start_warnings` has the warnings. Ends of ranges have their own rule, in `replay/planning/range_end.py`.
+`sluice.plan.warnings.start_warnings` has the warnings. Ends of ranges have their own rule, in
+`replay/planning/range_end.py`.
 """
 
 from __future__ import annotations

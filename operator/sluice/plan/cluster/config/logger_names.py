@@ -46,7 +46,9 @@ _MOST_SUGGESTIONS: Final = 3
 @cache
 def _read_loggers() -> frozenset[str]:
     """All loggers of the image, and the packages that contain them."""
-    packages = json.loads(files("sluice.plan.cluster").joinpath("kafka_loggers.json").read_text(encoding="utf-8"))
+    packages = json.loads(
+        files("sluice.plan.cluster.config").joinpath("kafka_loggers.json").read_text(encoding="utf-8")
+    )
     loggers = [*_NAMED_LOGGERS, *(f"{package}.{name}" for package, classes in packages.items() for name in classes)]
     return frozenset({ROOT_LOGGER, *(parent for logger in loggers for parent in _list_lineage(logger))})
 

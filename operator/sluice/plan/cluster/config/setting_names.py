@@ -46,7 +46,7 @@ class KafkaSettingNames:
 @cache
 def load_setting_names() -> KafkaSettingNames:
     """The names of the settings in all supported versions of Kafka."""
-    names = json.loads(files("sluice.plan.cluster").joinpath("broker_settings.json").read_text(encoding="utf-8"))
+    names = json.loads(files("sluice.plan.cluster.config").joinpath("broker_settings.json").read_text(encoding="utf-8"))
     return KafkaSettingNames(names["broker"], frozenset(names["client"]))
 
 

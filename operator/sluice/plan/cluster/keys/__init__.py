@@ -1,1 +1,1 @@
-"""Decisions about the rotation of a cluster's certificates and CAs with ``spec.keys``."""
+"""Decisions about a cluster's certificates and CAs: which it needs, whether they are valid, and their rotation."""

@@ -5,9 +5,9 @@ may be killed between any two steps. A node's previous revision is stored on its
 upgrades it, so a rollback is always possible. If the spec changes meanwhile, the upgrade goes on from where the nodes
 are, with a new canary (see `node_revisions`).
 
-Which node may go down at all is decided by the gate of every restart (`sluice.plan.cluster.restarts.restart_gate`), in its
-order: nodes that don't work, followers among the controllers, the active controller, brokers. So the first node is a
-controller that doesn't lead. A node that is controller and broker is canary for both; where controllers are nodes of
+Which node may go down at all is decided by the gate of every restart (`sluice.plan.cluster.restarts.restart_gate`), in
+its order: nodes that don't work, followers among the controllers, the active controller, brokers. So the first node is
+a controller that doesn't lead. A node that is controller and broker is canary for both; where controllers are nodes of
 their own, the first broker is a canary too, once all controllers are upgraded.
 """
 

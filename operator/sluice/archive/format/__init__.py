@@ -1,0 +1,1 @@
+"""The objects that an archive consists of, such as packs, commits and summaries, and how they are encoded."""

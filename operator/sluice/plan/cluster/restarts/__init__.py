@@ -1,0 +1,1 @@
+"""Decides which node a rolling restart may stop, and which pod Kubernetes may evict."""

@@ -1,0 +1,1 @@
+"""Rules for records and offsets that several subjects share, such as the offset for a time or a key's partition."""
