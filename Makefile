@@ -50,12 +50,12 @@ suites: ## Print the names of all suites and parts as JSON, which the hosted wor
 
 # The nightly workflow runs the next five targets.
 new-seeds: venv ## Run the simulation with new random seeds (to choose them: SEED=1 HISTORIES=10)
-	$(PYTHON) -m tests.simulation --seed $(SEED) --histories $(HISTORIES)
-	$(PYTHON) -m tests.simulation --seed $(SEED) --histories $$(( ($(HISTORIES) + 4) / 5 )) --theme production sickness small
+	$(PYTHON) -m harness.simulation --seed $(SEED) --histories $(HISTORIES)
+	$(PYTHON) -m harness.simulation --seed $(SEED) --histories $$(( ($(HISTORIES) + 4) / 5 )) --theme production sickness small
 
 verify-coverage: venv ## Check that each simulated history in drawn.tsv still covers its spec field
-	$(PYTHON) -m tests.simulation.coverage --verify
-	git --no-pager diff --exit-code -- tests/simulation/coverage/drawn.tsv
+	$(PYTHON) -m harness.simulation.coverage --verify
+	git --no-pager diff --exit-code -- harness/simulation/coverage/drawn.tsv
 
 KAFKA_VERSIONS = $(shell $(PYTHON) -c 'from sluice.versions import KAFKA_VERSIONS; print(*KAFKA_VERSIONS)')
 TESTS_OF_EACH_KAFKA = $(shell grep -rl --include='test_*.py' TESTED_VERSIONS tests/integration)
@@ -101,7 +101,7 @@ e2e: binaries e2e-images cluster-up ## Run the end-to-end scenarios on the local
 	$(VENV)/bin/pytest --durations=15 $(if $(E2E),e2e/test_$(subst -,_,$(E2E))*.py,$(CHOSEN) -n $(if $(SUITE),2,3) --dist loadscope e2e)
 
 binaries: setup ## Download or build the programs that the tests and the local cluster need
-	@$(PYTHON) -m e2e.cluster binaries
+	@$(PYTHON) -m harness.local_kubernetes binaries
 
 images: setup ## Build the operator and broker images, as archives in build/images
 	@$(PYTHON) -m hack.images
@@ -110,10 +110,10 @@ e2e-images: setup
 	@$(PYTHON) -m hack.images operator broker:default
 
 cluster-up: setup ## Start the local Kubernetes cluster, with kind if Docker is available (for three nodes: NODES=3)
-	@$(PYTHON) -m e2e.cluster up $(if $(NODES),--nodes $(NODES))
+	@$(PYTHON) -m harness.local_kubernetes up $(if $(NODES),--nodes $(NODES))
 
 cluster-down: venv ## Remove the local Kubernetes cluster
-	@$(PYTHON) -m e2e.cluster down
+	@$(PYTHON) -m harness.local_kubernetes down
 
 bench: setup ## Run a benchmark, as in make bench BENCH=replay (to list its options, add ARGS=--help)
 	@test -n "$(BENCH)" || { echo "Choose a benchmark with make bench BENCH=<name>. The bench directory contains:"; ls bench; exit 2; }

@@ -14,7 +14,7 @@ from hypothesis import HealthCheck, settings
 pytest.register_assert_rewrite("tests.unit", "tests.integration")
 
 pytest_plugins = [
-    "tests.support.shared_brokers",
+    "harness.servers.shared_brokers",
     "tests.support.fixtures",
     "tests.support.checks",
     "tests.support.produced_messages",

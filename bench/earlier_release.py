@@ -18,8 +18,8 @@ from pathlib import Path
 from statistics import median
 from typing import Any, Final
 
-from e2e.support.environment import ROOT
-from e2e.support.releases import find_release_code
+from harness.scenarios.environment import ROOT
+from harness.scenarios.releases import find_release_code
 
 CURRENT: Final = "current"
 """The code in this checkout. Any other name of code is the commit of a release."""

@@ -10,8 +10,8 @@ from contextlib import contextmanager
 from typing import Any
 from unittest.mock import patch
 
-from tests.simulation.kafka import Kafka, network
-from tests.simulation.kubernetes import ApiServer
+from harness.simulation.kafka import Kafka, network
+from harness.simulation.kubernetes import ApiServer
 
 
 class OperatorStepTimer:

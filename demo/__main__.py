@@ -16,8 +16,8 @@ from demo import disaster, switchover
 from demo.progress import StepFailedError, Steps
 from demo.quickstart import ROOT
 from demo.run import TOTAL_STEPS, Demo
-from e2e.support import environment
-from hack.cache import locked
+from harness.builds.cache import locked
+from harness.scenarios import environment
 
 LOGS: Final = ROOT / "build" / "demo"
 USAGE: Final = "usage: python -m demo up | disaster | switchover | down"

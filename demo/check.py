@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from demo.flights import Event
-from e2e.support.checker import by_partition
-from e2e.support.kafka import Content, Read
-from e2e.support.region_clients import RegionClients, count_violations
+from harness.replay_checks.checker import by_partition
+from harness.scenarios.kafka import Content, Read
+from harness.scenarios.region_clients import RegionClients, count_violations
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from demo.progress import Steps
-from e2e.support import environment
+from harness.scenarios import environment
 
 
 def format_next_commands(shell: Sequence[str], commands: Sequence[str], changes: Mapping[str, str]) -> list[str]:

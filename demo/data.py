@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 
 from demo.flights import Event
-from e2e.support import kafka
+from harness.scenarios import kafka
 
 
 def missing(events: Sequence[Event], there: Sequence[kafka.Read]) -> list[Event]:

@@ -24,13 +24,13 @@ from demo.installation import Installation
 from demo.progress import Step, Steps
 from demo.quickstart import ROOT
 from demo.run import DemoError, show_readiness, tell
-from e2e.support import archives, kafka
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl, condition, is_ready
-from e2e.support.object_store import DeployedS3, deploy_s3
-from e2e.support.objects import QUICK_START
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import archives, kafka
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl, condition, is_ready
+from harness.scenarios.object_store import DeployedS3, deploy_s3
+from harness.scenarios.objects import QUICK_START
+from harness.waiting import PATIENCE
 
 MANIFESTS: Final = ROOT / "examples" / "disaster"
 FOLDER: Final = ROOT / "build" / "demo" / "disaster"

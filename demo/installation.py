@@ -7,8 +7,8 @@ from contextlib import ExitStack
 
 from demo import quickstart
 from demo.progress import Command, Steps, begin
-from e2e.support import environment
-from e2e.support.environment import Environment
+from harness.scenarios import environment
+from harness.scenarios.environment import Environment
 
 
 class Installation:

@@ -8,7 +8,7 @@ from typing import Final
 
 import yaml
 
-from e2e.support.objects import QUICK_START
+from harness.scenarios.objects import QUICK_START
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 QUICKSTART: Final = ROOT / "examples" / "quickstart"

@@ -14,9 +14,9 @@ from demo.closing import print_next_commands
 from demo.installation import Installation
 from demo.progress import Step, Steps
 from demo.quickstart import CLUSTER, GROUP, NAMESPACE, REPLAY, REPLAY_NAME, SOURCE, TARGET
-from e2e.support import kafka
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl, condition
+from harness.scenarios import kafka
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl, condition
 
 READY_TIMEOUT: Final = 300.0
 REPLAY_TIMEOUT: Final = 300.0

@@ -17,10 +17,10 @@ from demo.disaster import ARCHIVE, CLUSTER, GROUP, TOPIC, USER, Disaster, prepar
 from demo.progress import Step, Steps
 from demo.quickstart import ROOT
 from demo.run import show_readiness, tell
-from e2e.support import archives, kafka
-from e2e.support.kubectl import Body, is_ready
-from e2e.support.region_clients import RegionClients, measure_gap
-from e2e.support.waiting import wait_until
+from harness.scenarios import archives, kafka
+from harness.scenarios.kubectl import Body, is_ready
+from harness.scenarios.region_clients import RegionClients, measure_gap
+from harness.waiting import wait_until
 
 FOLDER: Final = ROOT / "build" / "demo" / "switchover"
 EAST: Final = "sluice-east"

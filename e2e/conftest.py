@@ -18,16 +18,16 @@ import pytest
 from xdist.remote import Producer
 from xdist.scheduler import LoadScopeScheduling
 
-from e2e.cluster.state import kubeconfig_path, state_folder
-from e2e.support import artifacts, objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, connect, prepare
-from e2e.support.kubectl import Kubectl
-from e2e.support.object_store import DeployedS3, deploy_s3
-from e2e.support.turns import ALONE, runs_alone
-from e2e.support.turns import alone_if_marked as alone_if_marked
-from e2e.support.turns import pytest_runtest_protocol as pytest_runtest_protocol
-from hack.cache import locked
+from harness.builds.cache import locked
+from harness.local_kubernetes.state import kubeconfig_path, state_folder
+from harness.scenarios import artifacts, objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, connect, prepare
+from harness.scenarios.kubectl import Kubectl
+from harness.scenarios.object_store import DeployedS3, deploy_s3
+from harness.scenarios.turns import ALONE, runs_alone
+from harness.scenarios.turns import alone_if_marked as alone_if_marked
+from harness.scenarios.turns import pytest_runtest_protocol as pytest_runtest_protocol
 
 GROUPS = {
     "upgrade": ("upgrade",),  # takes longest of those by themselves, and what runs alone would wait for it

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.kubectl import Kubectl, documents
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.kubectl import Kubectl, documents
 
 
 def test_the_crd_rejects_a_copy_of_a_topic_onto_itself(space: Kubectl) -> None:

@@ -18,13 +18,13 @@ import yaml
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from e2e.support import archives, kafka, objects, replays
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import ROOT, Environment
-from e2e.support.kubectl import Body, Kubectl, condition
-from e2e.support.object_store import DeployedS3
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import archives, kafka, objects, replays
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import ROOT, Environment
+from harness.scenarios.kubectl import Body, Kubectl, condition
+from harness.scenarios.object_store import DeployedS3
+from harness.waiting import PATIENCE, wait_until
 from sluice.archive.reading.replay_read_grants import ArchiveGrant
 
 GUIDE: Final = ROOT / "docs" / "guides" / "archive.md"

@@ -16,14 +16,14 @@ import yaml
 from playwright.sync_api import Page, expect
 
 from e2e.moving.auditor import MoveAuditor
-from e2e.moving.strimzi_stand_in import StrimziStandIn, install_strimzi_kinds, write_repository
-from e2e.support import artifacts, kafka
-from e2e.support.browser import open_browser, open_page, run_dashboard
-from e2e.support.environment import Environment
-from e2e.support.kubectl import SCRIPTS, Body, Kubectl
-from e2e.support.waiting import PATIENCE, wait_until
-from tests.integration.support import guides
-from tests.integration.support.dashboard_page import card
+from harness.integration.dashboard_page import card
+from harness.manual import guides
+from harness.scenarios import artifacts, kafka
+from harness.scenarios.browser import open_browser, open_page, run_dashboard
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import SCRIPTS, Body, Kubectl
+from harness.strimzi.strimzi_stand_in import StrimziStandIn, install_strimzi_kinds, write_repository
+from harness.waiting import PATIENCE, wait_until
 
 PAGE = "beside-strimzi.md"
 COUNTRIES = (b"DE", b"FR", b"DE", b"SE", b"NL")

@@ -15,12 +15,12 @@ import pytest
 import yaml
 from playwright.sync_api import Browser, Locator, Page, expect
 
-from e2e.support import artifacts, kafka, objects
-from e2e.support.browser import drag_over_timeline, open_browser, open_page, run_dashboard
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.flights import FLIGHTS, HOUR, MIDNIGHT, MISHANDLED
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.replays import completed
+from harness.scenarios import artifacts, kafka, objects
+from harness.scenarios.browser import drag_over_timeline, open_browser, open_page, run_dashboard
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.flights import FLIGHTS, HOUR, MIDNIGHT, MISHANDLED
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.scenarios.replays import completed
 from sluice.browse.session import BrowseError
 from sluice.cli.dashboard import kafka_routes
 from sluice.cli.dashboard.object_routes import summarise_archive

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from e2e.canary.bad_changes import KEYED_PRODUCER, SICK_CANARY
-from e2e.canary.case import Case
-from e2e.canary.trial import Findings, Trial, create_cluster
-from e2e.cluster.provider import choose
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Kubectl
-from e2e.support.releases import THIRD, load_release
+from harness.canary.bad_changes import KEYED_PRODUCER, SICK_CANARY
+from harness.canary.case import Case
+from harness.canary.trial import Findings, Trial, create_cluster
+from harness.local_kubernetes.provider import choose
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Kubectl
+from harness.scenarios.releases import THIRD, load_release
 
 pytestmark = pytest.mark.timeout(1200)  # a minute of samples, a whole soak and two restarts, on a slow computer
 

@@ -8,10 +8,10 @@ import time
 
 import pytest
 
-from e2e.chaos.experiment import Experiment
-from e2e.chaos.faults import known
-from e2e.chaos.schedule import is_calm, rounds
-from e2e.support.cluster import KafkaCluster
+from harness.chaos.experiment import Experiment
+from harness.chaos.faults import known
+from harness.chaos.schedule import is_calm, rounds
+from harness.scenarios.cluster import KafkaCluster
 
 SECONDS = 60.0
 """No round of faults begins after that."""

@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
-from e2e.cluster.provider import choose
-from e2e.support.environment import USUAL_IMAGES, connect, image_names, prepare_kubernetes, run
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.objects import namespace
-from e2e.support.waiting import PATIENCE
+from harness.local_kubernetes.provider import choose
+from harness.scenarios.environment import USUAL_IMAGES, connect, image_names, prepare_kubernetes, run
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.scenarios.objects import namespace
+from harness.waiting import PATIENCE
 
 PYTHON = "/opt/sluice/bin/python"
 SERVE = "import http.server as h; h.ThreadingHTTPServer(('', 8000), h.SimpleHTTPRequestHandler).serve_forever()"

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 
 import fastavro
 
-from e2e.support import objects, replays
-from e2e.support.cluster import KafkaCluster
-from e2e.support.kafka import Write
-from e2e.support.kubectl import Body, Kubectl, documents
+from harness.scenarios import objects, replays
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.kafka import Write
+from harness.scenarios.kubectl import Body, Kubectl, documents
 
 OLD_ID, NEW_ID = 7, 8
 

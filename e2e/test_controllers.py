@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl
 from e2e.support.quorum import voters
-from e2e.support.traffic import Traffic, lost_or_disordered
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.scenarios.traffic import Traffic, lost_or_disordered
 
 _PATIENCE = 600
 

@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.provider import choose
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import CHART, METRICS_PORT, OPERATOR_LABELS, SYSTEM_NAMESPACE
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.waiting import wait_until
-from tests.support.dashboards import queries
-from tests.support.processes import free_port
-from tests.support.prometheus import ask, prometheus
+from harness.chart.dashboards import queries
+from harness.local_kubernetes.provider import choose
+from harness.processes.lifecycle import free_port
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import CHART, METRICS_PORT, OPERATOR_LABELS, SYSTEM_NAMESPACE
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.servers.prometheus import ask, prometheus
+from harness.waiting import wait_until
 
 SLOWLY = {"original": {"factor": 0.01}}
 """In the rhythm of records that are a millisecond apart, which takes ten minutes."""

@@ -15,14 +15,14 @@ from rich.console import Console
 from demo import flights
 from demo.disaster import ARCHIVE, CLUSTER, TOPIC, TOTAL_STEPS, Disaster
 from demo.progress import Steps
-from e2e.support import archives, kafka, objects
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.object_store import DeployedS3
-from e2e.support.replays import completed, finished
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import archives, kafka, objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.scenarios.object_store import DeployedS3
+from harness.scenarios.replays import completed, finished
+from harness.waiting import PATIENCE, wait_until
 from sluice.archive.keys.root_keys import SecretRootKey
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import BucketAddress, open_store

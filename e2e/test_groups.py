@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Kubectl, condition
-from e2e.support.traffic import Traffic
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Kubectl, condition
+from harness.scenarios.traffic import Traffic
+from harness.waiting import PATIENCE
 
 PARCELS, SORTER, SCANNER = "postcards", "parcel-sorter", "parcel-scanner"
 USER, GROUP = "user.sluice.dev", "consumergroup"

@@ -9,13 +9,13 @@ from contextlib import contextmanager
 
 import pytest
 
-from e2e.cluster.embedded.volumes import LIMITED
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl, condition, summary
-from e2e.support.traffic import Traffic, lost_or_disordered
-from e2e.support.waiting import wait_until
+from harness.local_kubernetes.embedded.volumes import LIMITED
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl, condition, summary
+from harness.scenarios.traffic import Traffic, lost_or_disordered
+from harness.waiting import wait_until
 
 STORAGE = {"size": "128Mi", "growTo": "4Gi", "storageClassName": LIMITED, "labels": {"team": "payments"}}
 CLAIM = "data-growing-nodes-0"

@@ -11,12 +11,12 @@ from datetime import UTC, datetime
 import pytest
 import yaml
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl, is_ready
-from e2e.support.traffic import Traffic
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl, is_ready
+from harness.scenarios.traffic import Traffic
+from harness.waiting import PATIENCE
 
 SECONDS = float(os.environ.get("SLUICE_E2E_IDLE_SECONDS", "75"))
 """How long nothing may be written. The operator's regular scans come every 72 seconds at the latest."""

@@ -8,11 +8,11 @@ from __future__ import annotations
 import json
 from datetime import UTC, datetime
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.waiting import PATIENCE
 from sluice.kube import pki
 from sluice.manifests.metadata import decode_secret
 

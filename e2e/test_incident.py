@@ -8,12 +8,12 @@ from datetime import UTC, datetime
 
 from demo import data, flights
 from demo.quickstart import NAMESPACE, SOURCE
-from e2e.support import kafka, objects
-from e2e.support.browser import read_dashboard, run_dashboard
-from e2e.support.cluster import KafkaCluster
-from e2e.support.flights import FLIGHTS, MISHANDLED
-from e2e.support.kubectl import Kubectl
-from tests.support.docs import ROOT, blocks
+from harness.manual.docs import ROOT, blocks
+from harness.scenarios import kafka, objects
+from harness.scenarios.browser import read_dashboard, run_dashboard
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.flights import FLIGHTS, MISHANDLED
+from harness.scenarios.kubectl import Kubectl
 
 
 def test_one_airlines_mishandled_records_are_found_inspected_and_replayed(solo: KafkaCluster, space: Kubectl) -> None:

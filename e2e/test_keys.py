@@ -6,13 +6,13 @@ import ssl
 
 import pytest
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import SYSTEM_NAMESPACE, Environment
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.traffic import Traffic, lost_or_disordered
-from e2e.support.waiting import PATIENCE
-from tests.support.certificates import issuer_among
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import SYSTEM_NAMESPACE, Environment
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.scenarios.traffic import Traffic, lost_or_disordered
+from harness.tls.certificates import issuer_among
+from harness.waiting import PATIENCE
 
 
 @pytest.mark.alone

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.kubectl import SCRIPTS, Body, Kubectl
-from e2e.support.waiting import wait_until
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.kubectl import SCRIPTS, Body, Kubectl
+from harness.waiting import wait_until
 
 
 def allow(space: Kubectl, person: str, verbs: str, resource: str) -> None:

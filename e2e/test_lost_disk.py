@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from functools import partial
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
 from e2e.support.quorum import until_replaced, voters
-from e2e.support.traffic import Traffic, lost_or_disordered
-from e2e.support.waiting import wait_until
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.traffic import Traffic, lost_or_disordered
+from harness.waiting import wait_until
 
 
 def _until_restored(trio: KafkaCluster, topic: str) -> None:

@@ -8,14 +8,14 @@ from contextlib import contextmanager
 
 import pytest
 
-from e2e.cluster.embedded.disasters import Disasters
-from e2e.cluster.provider import choose
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import OPERATOR_LABELS, SYSTEM_NAMESPACE, Environment
-from e2e.support.kubectl import Body, Kubectl, is_ready
 from e2e.support.quorum import until_replaced, voters
-from e2e.support.traffic import Traffic, lost_or_disordered
+from harness.local_kubernetes.embedded.disasters import Disasters
+from harness.local_kubernetes.provider import choose
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import OPERATOR_LABELS, SYSTEM_NAMESPACE, Environment
+from harness.scenarios.kubectl import Body, Kubectl, is_ready
+from harness.scenarios.traffic import Traffic, lost_or_disordered
 
 # Whatever else is on the machine is gone, too.
 pytestmark = pytest.mark.alone

@@ -7,12 +7,12 @@ from typing import Final
 
 import pytest
 
-from e2e.support import kafka, objects
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Kubectl
-from e2e.support.replays import completed, finished
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Kubectl
+from harness.scenarios.replays import completed, finished
 
 OWN: Final = {"name": "ledger"}
 KEPT: Final = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'

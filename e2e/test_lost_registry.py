@@ -14,14 +14,15 @@ from demo import flights
 from demo.disaster import ARCHIVE, CLUSTER, GROUP, TOPIC, Disaster
 from demo.progress import Steps
 from demo.switchover import TOTAL_STEPS, create_primary, create_standby
-from e2e.support import archives, injector, kafka, objects, unkind
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl, condition
-from e2e.support.object_store import DeployedS3
-from e2e.support.waiting import wait_until
-from tests.support.docs import ROOT
+from e2e.support import injector, unkind
+from harness.manual.docs import ROOT
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import archives, kafka, objects
+from harness.scenarios.cluster import numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl, condition
+from harness.scenarios.object_store import DeployedS3
+from harness.waiting import wait_until
 
 FLIGHTS: Final = 3_000
 CONSUMED: Final = 1_000

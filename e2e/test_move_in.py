@@ -13,7 +13,12 @@ import pytest
 from e2e.moving.applications import EVERY_APPLICATION, WEBSITE, TeamApplications
 from e2e.moving.auditor import MoveAuditor, build_client_config
 from e2e.moving.guide import MoveInGuide
-from e2e.moving.strimzi_stand_in import (
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.scenarios.object_store import DeployedS3
+from harness.strimzi.strimzi_stand_in import (
     BOOTSTRAP,
     CLUSTER,
     REJECTED_USER,
@@ -21,12 +26,7 @@ from e2e.moving.strimzi_stand_in import (
     install_strimzi_kinds,
     write_repository,
 )
-from e2e.support import kafka, objects
-from e2e.support.cluster import numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.object_store import DeployedS3
-from e2e.support.waiting import wait_until
+from harness.waiting import wait_until
 
 pytestmark = [pytest.mark.timeout(1500), pytest.mark.usefixtures("strimzi_kinds")]
 

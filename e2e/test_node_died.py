@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from e2e.cluster.provider import choose
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.kubectl import Body, condition
-from e2e.support.traffic import Traffic, lost_or_disordered
+from harness.local_kubernetes.provider import choose
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.kubectl import Body, condition
+from harness.scenarios.traffic import Traffic, lost_or_disordered
 
 KILLS = 2
 

@@ -12,13 +12,13 @@ import pytest
 from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from e2e.chaos.unaware import Unaware
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body
-from e2e.support.traffic import Traffic, lost_or_disordered
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.chaos.unaware import Unaware
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body
+from harness.scenarios.traffic import Traffic, lost_or_disordered
+from harness.waiting import PATIENCE, wait_until
 
 NAME = "four"
 

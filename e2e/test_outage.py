@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from e2e.support import objects
-from e2e.support.kubectl import Kubectl, condition
+from harness.scenarios import objects
+from harness.scenarios.kubectl import Kubectl, condition
 
 
 def test_an_unreachable_cluster_is_reported_on_the_cluster_and_on_its_topics(space: Kubectl) -> None:

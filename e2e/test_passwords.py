@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.kubectl import Kubectl
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.kubectl import Kubectl
 
 
 def test_a_client_with_a_password_connects_through_the_node_port(solo: KafkaCluster, space: Kubectl) -> None:

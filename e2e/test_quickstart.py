@@ -6,10 +6,10 @@ import json
 
 import pytest
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Kubectl
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Kubectl
 
 
 def test_all_objects_become_ready_although_the_cluster_is_applied_last(trio: KafkaCluster) -> None:

@@ -29,19 +29,19 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-from e2e.support import archives, kafka, objects
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import SYSTEM_NAMESPACE, Environment, run
-from e2e.support.kubectl import SCRIPTS, Body, Kubectl, condition
-from e2e.support.object_store import DeployedS3
-from e2e.support.releases import FIRST, FOURTH, PREVIOUS, SECOND, THIRD, Release, load_release
-from e2e.support.replays import completed, copied, workers
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.integration.holds import tried
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import archives, kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import SYSTEM_NAMESPACE, Environment, run
+from harness.scenarios.kubectl import SCRIPTS, Body, Kubectl, condition
+from harness.scenarios.object_store import DeployedS3
+from harness.scenarios.releases import FIRST, FOURTH, PREVIOUS, SECOND, THIRD, Release, load_release
+from harness.scenarios.replays import completed, copied, workers
+from harness.waiting import PATIENCE, wait_until
 from sluice import __version__
 from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
 from sluice.plan.cluster.config.broker_config import DATA_FOLDER
-from tests.integration.support.holds import tried
 
 pytestmark = pytest.mark.alone
 

@@ -7,12 +7,12 @@ import time
 
 import pytest
 
-from e2e.support import kafka, objects
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import SYSTEM_NAMESPACE
-from e2e.support.kubectl import Kubectl, KubectlError, condition
-from e2e.support.replays import (
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import SYSTEM_NAMESPACE
+from harness.scenarios.kubectl import Kubectl, KubectlError, condition
+from harness.scenarios.replays import (
     PARTITIONS,
     SLOW_RECORDS,
     begin_slow_replay,
@@ -21,7 +21,7 @@ from e2e.support.replays import (
     topics,
     workers,
 )
-from e2e.support.waiting import PATIENCE
+from harness.waiting import PATIENCE
 
 RECORDS = 60_000
 """Of a kilobyte each."""

@@ -12,12 +12,12 @@ import pytest
 import yaml
 from confluent_kafka import KafkaException
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import image_names
-from e2e.support.kubectl import Body, Kubectl, condition
-from e2e.support.replays import credentials, end_of
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import image_names
+from harness.scenarios.kubectl import Body, Kubectl, condition
+from harness.scenarios.replays import credentials, end_of
+from harness.waiting import PATIENCE
 
 GUIDE = Path(__file__).parents[1] / "docs" / "guides" / "audit.md"
 FLIGHTS, FEBRUARY = "flights", "flights-february"

@@ -14,13 +14,13 @@ from typing import Final
 
 import pytest
 
-from e2e.support import objects
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Kubectl, condition
-from e2e.support.replays import completed, copied, credentials, end_of, finished, topics, workers
-from e2e.support.waiting import wait_until
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Kubectl, condition
+from harness.scenarios.replays import completed, copied, credentials, end_of, finished, topics, workers
+from harness.waiting import wait_until
 
 RECORDS: Final = 6_000
 """A millisecond apart."""

@@ -9,10 +9,10 @@ from datetime import datetime
 
 from confluent_kafka import Consumer
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.kubectl import Kubectl
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.kubectl import Kubectl
+from harness.waiting import PATIENCE
 
 NOON = "2013-02-14T12:00:00-05:00"
 BOARDINGS, BOARD = "boardings", "boarding-board"

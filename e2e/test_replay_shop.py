@@ -9,12 +9,12 @@ from collections.abc import Iterable, Iterator
 import pytest
 from kafka.partitioner import murmur2
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kafka import Headers, Read, Write
-from e2e.support.kubectl import Kubectl
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kafka import Headers, Read, Write
+from harness.scenarios.kubectl import Kubectl
+from harness.waiting import PATIENCE
 
 PARTITIONS = 3
 SCHEMA = {

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import SYSTEM_NAMESPACE, Environment
-from e2e.support.kubectl import Kubectl, documents
-from e2e.support.waiting import wait_until
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import SYSTEM_NAMESPACE, Environment
+from harness.scenarios.kubectl import Kubectl, documents
+from harness.waiting import wait_until
 
 pytestmark = pytest.mark.alone
 

@@ -9,11 +9,11 @@ import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.kubectl import Body, Kubectl, KubectlError, condition
-from e2e.support.waiting import PATIENCE, wait_until
-from tests.integration.support.holds import tried
+from harness.integration.holds import tried
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.kubectl import Body, Kubectl, KubectlError, condition
+from harness.waiting import PATIENCE, wait_until
 
 CLASSES = [{"name": "payments", "keep": "2h", "atLeast": "1h"}, {"name": "standard", "keep": "2h"}]
 KEY = "ann@example.org"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 
-from e2e.chaos.unaware import Unaware
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.kubectl import Body, condition
-from e2e.support.traffic import Traffic, lost_or_disordered
-from e2e.support.waiting import wait_until
+from harness.chaos.unaware import Unaware
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.kubectl import Body, condition
+from harness.scenarios.traffic import Traffic, lost_or_disordered
+from harness.waiting import wait_until
 
 
 def _topics(trio: KafkaCluster, *names: str) -> None:

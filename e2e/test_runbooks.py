@@ -11,10 +11,10 @@ from typing import Final
 
 import pytest
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.kubectl import SCRIPTS, Kubectl
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.kubectl import SCRIPTS, Kubectl
+from harness.waiting import PATIENCE
 
 PAGES: Final = Path(__file__).resolve().parents[1] / "docs" / "runbooks"
 ANSWERS: Final = ("grep", "kubectl sluice", "  # if ")

@@ -14,14 +14,14 @@ from demo import flights
 from demo.disaster import ARCHIVE, CLUSTER, GROUP, TOPIC, USER, Disaster
 from demo.progress import Steps
 from demo.switchover import FOLLOW, TOTAL_STEPS, create_primary, create_standby, move_clients
-from e2e.support import archives, kafka, objects
-from e2e.support.checker import by_partition
-from e2e.support.cluster import numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Kubectl
-from e2e.support.object_store import DeployedS3
-from e2e.support.waiting import PATIENCE, wait_until
-from tests.support.docs import ROOT, shell_lines
+from harness.manual.docs import ROOT, shell_lines
+from harness.replay_checks.checker import by_partition
+from harness.scenarios import archives, kafka, objects
+from harness.scenarios.cluster import numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Kubectl
+from harness.scenarios.object_store import DeployedS3
+from harness.waiting import PATIENCE, wait_until
 
 
 @pytest.fixture

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Kubectl
-from e2e.support.teardown import POOLS, fill_namespace
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Kubectl
+from harness.scenarios.teardown import POOLS, fill_namespace
+from harness.waiting import PATIENCE
 
 
 @pytest.mark.parametrize("state", POOLS)

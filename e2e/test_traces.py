@@ -7,13 +7,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import SYSTEM_NAMESPACE, Environment
-from e2e.support.kubectl import Kubectl
-from e2e.support.replays import completed, topics
-from e2e.support.waiting import PATIENCE, wait_until
-from tests.support.trace_collector import ReceivedSpan, decode_spans
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import SYSTEM_NAMESPACE, Environment
+from harness.scenarios.kubectl import Kubectl
+from harness.scenarios.replays import completed, topics
+from harness.servers.trace_collector import ReceivedSpan, decode_spans
+from harness.waiting import PATIENCE, wait_until
 
 pytestmark = pytest.mark.alone
 

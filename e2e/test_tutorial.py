@@ -12,10 +12,10 @@ from typing import Final
 
 import pytest
 
-from e2e.support import objects
-from e2e.support.kubectl import SCRIPTS, Kubectl
-from e2e.support.waiting import PATIENCE
-from tests.support.docs import ROOT, blocks
+from harness.manual.docs import ROOT, blocks
+from harness.scenarios import objects
+from harness.scenarios.kubectl import SCRIPTS, Kubectl
+from harness.waiting import PATIENCE
 
 PAGE: Final = ROOT / "docs" / "tutorial.md"
 NAMESPACE: Final = "sluice-tutorial"

@@ -13,15 +13,16 @@ from typing import Final
 
 import pytest
 
-from e2e.cluster.provider import choose
-from e2e.support import injector, objects, unkind
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import ROOT, SYSTEM_NAMESPACE, Environment
-from e2e.support.kubectl import Body, Kubectl, condition
-from e2e.support.replays import completed, copied, workers
-from e2e.support.waiting import PATIENCE, wait_until
-from tests.support.docs import shell_lines
+from e2e.support import injector, unkind
+from harness.local_kubernetes.provider import choose
+from harness.manual.docs import shell_lines
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import ROOT, SYSTEM_NAMESPACE, Environment
+from harness.scenarios.kubectl import Body, Kubectl, condition
+from harness.scenarios.replays import completed, copied, workers
+from harness.waiting import PATIENCE, wait_until
 
 pytestmark = [pytest.mark.alone, pytest.mark.timeout(1500)]
 

@@ -7,14 +7,14 @@ from collections.abc import Callable
 import pytest
 from confluent_kafka import KafkaException
 
-from e2e.chaos.faults import FIND_JVM, Target
-from e2e.chaos.unaware import Unaware
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment, image_archive, images_command, load_command, run
-from e2e.support.kubectl import Body, Kubectl, condition
-from e2e.support.traffic import Traffic, lost_or_disordered
-from e2e.support.waiting import wait_until
+from harness.chaos.faults import FIND_JVM, Target
+from harness.chaos.unaware import Unaware
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment, image_archive, images_command, load_command, run
+from harness.scenarios.kubectl import Body, Kubectl, condition
+from harness.scenarios.traffic import Traffic, lost_or_disordered
+from harness.waiting import wait_until
 
 Uids = dict[str, str]
 """Of pods, by name."""

@@ -9,11 +9,11 @@ import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl, condition
-from e2e.support.waiting import wait_until
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl, condition
+from harness.waiting import wait_until
 
 ZONE = "topology.kubernetes.io/zone"
 RECORDS = 10

@@ -14,7 +14,7 @@ import org.apache.kafka.image.MetadataProvenance;
 import org.apache.kafka.metadata.KRaftMetadataCache;
 import org.apache.kafka.server.common.KRaftVersion;
 
-/** Provokes each defect in hack/kafka_corrections.py, and prints those that occur. hack/kafka_defects.py runs it. */
+/** Provokes each defect in harness/builds/kafka_corrections.py, and prints those that occur. hack/kafka_defects.py runs it. */
 public class KafkaDefects {
     public static void main(String[] arguments) {
         if (takesLeaderlessPartitionForDeleted()) {

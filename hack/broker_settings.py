@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from hack.cache import ROOT
-from hack.jars import kafka_jars
+from harness.builds.cache import ROOT
+from harness.builds.jars import kafka_jars
 from sluice.versions import KAFKA_VERSIONS
 
 FILE: Final = ROOT / "operator" / "sluice" / "plan" / "cluster" / "config" / "broker_settings.json"

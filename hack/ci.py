@@ -11,10 +11,10 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
-from hack.cache import ROOT
 from hack.phases import Result
 from hack.run_suites import CLEANUP, SuiteRun, minutes_since_start, run_suites
 from hack.suites import CORE, PART_MINUTES, PARTS, SIMULATION, Suite
+from harness.builds.cache import ROOT
 
 END_MINUTE: Final = 72
 """A part starts only if it should finish by this minute. ``.ci/run`` sets the later minute at which it is stopped."""

@@ -8,9 +8,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from hack.builders import JAVA, PYTHON, Buildah, docker_fault, run
-from hack.cache import ROOT, cache_folder
 from hack.images import OUTPUT, REPOSITORY
+from harness.builds.builders import JAVA, PYTHON, Buildah, docker_fault, run
+from harness.builds.cache import ROOT, cache_folder
 
 
 def removable(folder: Path, home: Path, tree: Path) -> bool:

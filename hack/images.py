@@ -21,13 +21,13 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from e2e.cluster.progress import step
-from e2e.cluster.state import ClusterError
-from hack.builders import JAVA, PYTHON, Base, Builder, find_builder
-from hack.cache import ROOT, locked
-from hack.jars import broker_jars
 from hack.libraries import libraries
-from hack.supervisor import supervisor
+from harness.builds.builders import JAVA, PYTHON, Base, Builder, find_builder
+from harness.builds.cache import ROOT, locked
+from harness.builds.jars import broker_jars
+from harness.go_programs.supervisor import supervisor
+from harness.local_kubernetes.progress import step
+from harness.local_kubernetes.state import ClusterError
 
 sys.path.insert(0, str(ROOT / "operator"))
 

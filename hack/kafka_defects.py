@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from hack.jars import POM, resolved
-from hack.kafka_corrections import Defect
+from harness.builds.jars import POM, resolved
+from harness.builds.kafka_corrections import Defect
 
 _PROGRAM: Final = Path(__file__).with_name("KafkaDefects.java")
 

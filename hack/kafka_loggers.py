@@ -13,8 +13,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from hack.cache import ROOT
-from hack.jars import broker_jars
+from harness.builds.cache import ROOT
+from harness.builds.jars import broker_jars
 from sluice.versions import KAFKA_VERSIONS
 
 FILE: Final = ROOT / "operator" / "sluice" / "plan" / "cluster" / "config" / "kafka_loggers.json"

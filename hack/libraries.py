@@ -9,9 +9,9 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from hack.builders import GLIBC_MINOR, run
-from hack.cache import ROOT, cached_folder
-from hack.conda_python import PYTHON_VERSION
+from harness.builds.builders import GLIBC_MINOR, run
+from harness.builds.cache import ROOT, cached_folder
+from harness.builds.conda_python import PYTHON_VERSION
 
 LOCK: Final = ROOT / "requirements.lock"
 LEFT_OUT: Final = ("kubernetes.client.api", "kubernetes.aio.client.api")

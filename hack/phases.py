@@ -15,8 +15,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from hack.cache import ROOT
 from hack.process_tree import ProcessTree
+from harness.builds.cache import ROOT
 
 LOGS: Final = ROOT / "artifacts" / "logs"
 CLOSING: Final = re.compile(r"^(=+ )?\d+ (passed|failed|error|skipped|deselected|warning|xfailed|xpassed).* in [\d.]+s")

@@ -15,9 +15,9 @@ from urllib.parse import urlencode
 from playwright.sync_api import expect
 
 from demo.quickstart import CLUSTER, NAMESPACE, ROOT, SOURCE
-from e2e.support import objects
-from e2e.support.browser import open_browser, open_page, run_dashboard
-from e2e.support.environment import connect
+from harness.scenarios import objects
+from harness.scenarios.browser import open_browser, open_page, run_dashboard
+from harness.scenarios.environment import connect
 
 PICTURE: Final = ROOT / "docs" / "dashboard.png"
 TARGET: Final = "departures-retry"

@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from hack.process_status import list_processes
+from harness.processes.process_status import list_processes
 
 _KILL_SECONDS: Final = 10
 

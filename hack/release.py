@@ -22,10 +22,10 @@ from typing import Final
 
 import yaml
 
-from e2e.cluster.embedded import binaries
-from hack.builders import run
-from hack.cache import ROOT
 from hack.images import OUTPUT, REPOSITORY
+from harness.builds.builders import run
+from harness.builds.cache import ROOT
+from harness.local_kubernetes.embedded import binaries
 from sluice import __version__
 from sluice.versions import KAFKA_VERSIONS
 

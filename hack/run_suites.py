@@ -18,9 +18,9 @@ from dataclasses import asdict, dataclass, field
 from types import FrameType
 from typing import Final
 
-from hack.cache import ROOT
 from hack.phases import Result, report, run_phases
 from hack.suites import BUDGET_MINUTES, BY_NAME, CORE, LEVELS, SIMULATION, Suite
+from harness.builds.cache import ROOT
 
 TIMES: Final = ROOT / "artifacts" / "times.json"
 """The last run's minutes, and those of its phases."""
@@ -67,7 +67,7 @@ def stages(suite: Suite) -> list[list[str]]:
 
 def cluster_runs() -> bool:
     """Whether there is a local Kubernetes already (or one of a kubeconfig that the demo is in)."""
-    command = [sys.executable, "-m", "e2e.cluster", "status"]
+    command = [sys.executable, "-m", "harness.local_kubernetes", "status"]
     return subprocess.run(command, cwd=ROOT, capture_output=True).returncode == 0
 
 

@@ -40,7 +40,7 @@ lacks() {
     esac
 }
 
-# Sets docker (yes or no), state and cluster. Which Kubernetes is taken: as in e2e/cluster/provider.py.
+# Sets docker (yes or no), state and cluster. Which Kubernetes is taken: as in harness/local_kubernetes/provider.py.
 check_docker() {
     docker=no
     state=/var/lib/sluice
@@ -125,10 +125,10 @@ check_maven() {
 # as_number <version>: 1.26.8 is 1026008.
 as_number() { echo "$1" | awk -F . '{ printf "%d\n", $1 * 1000000 + $2 * 1000 + $3 }'; }
 
-# Go is fetched for Linux on x86-64 only (e2e/cluster/embedded/binaries.py).
+# Go is fetched for Linux on x86-64 only (harness/local_kubernetes/embedded/binaries.py).
 check_go() {
     [ "$machine" != "Linux x86_64" ] || return 0
-    needed=$(sed -n 's/^go //p' e2e/cluster/embedded/*/go.mod | sort -t . -k 1,1n -k 2,2n -k 3,3n | tail -n 1)
+    needed=$(sed -n 's/^go //p' harness/local_kubernetes/embedded/*/go.mod | sort -t . -k 1,1n -k 2,2n -k 3,3n | tail -n 1)
     found=$(go env GOVERSION 2>/dev/null | sed -n 's/^go\([0-9.]*\).*/\1/p')
     [ "$(as_number "$found")" -ge "$(as_number "$needed")" ] ||
         lacks_tool "Go $needed or newer" go "Get it from https://go.dev/dl/, and put it first on PATH" "$found"

@@ -29,4 +29,4 @@ jobs:
           name: artifacts-${{ matrix.target }}-${{ github.run_attempt }}
           path: |
             artifacts/
-            tests/simulation/coverage/drawn.tsv
+            harness/simulation/coverage/drawn.tsv

@@ -35,7 +35,7 @@ jobs:
           java-version: "17"
       - uses: actions/setup-go@v5
         with:
-          go-version-file: e2e/cluster/embedded/helm/go.mod
+          go-version-file: harness/local_kubernetes/embedded/helm/go.mod
           cache: false
       - run: hack/setup.sh
       - run: .venv/bin/python -m hack.release check "$GITHUB_REF_NAME"
@@ -58,7 +58,7 @@ jobs:
           python-version-file: .python-version
       - uses: actions/setup-go@v5
         with:
-          go-version-file: e2e/cluster/embedded/helm/go.mod
+          go-version-file: harness/local_kubernetes/embedded/helm/go.mod
           cache: false
       - uses: sigstore/cosign-installer@v3
       - uses: anchore/sbom-action/download-syft@v0

@@ -9,10 +9,10 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, Final
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
+from harness.integration.regions import Region
+from harness.integration.waiting import eventually
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.regions import Region
-from tests.integration.support.waiting import eventually
 
 EXAMPLES: Final = ROOT / "examples" / "applications"
 

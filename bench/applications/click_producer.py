@@ -13,8 +13,8 @@ from confluent_kafka import KafkaError, KafkaException, Message, Producer
 from kafka.partitioner.default import murmur2
 
 from bench.applications.click_counting import Click
-from e2e.support import kafka as clients
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import kafka as clients
+from harness.waiting import PATIENCE
 
 CLICKS: Final = "clicks"
 MEMBERS: Final = "team-members"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from tests.integration.support.guides import text_of
-from tests.support.docs import blocks
+from harness.manual.docs import blocks
+from harness.manual.guides import text_of
 
 
 def read_guide_settings(one_of_them: str) -> dict[str, str]:

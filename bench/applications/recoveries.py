@@ -12,10 +12,10 @@ import yaml
 
 from bench.applications.application import Application, Recovery
 from bench.applications.results import RecoveryReports
+from harness.integration.regions import Region, Regions, open_regions
+from harness.integration.world import CLUSTER, Body
+from harness.servers.object_store import S3Access
 from sluice.api.objects import Key
-from tests.integration.support.regions import Region, Regions, open_regions
-from tests.integration.support.world import CLUSTER, Body
-from tests.support.object_store import S3Access
 
 StopClients = Callable[[], Awaitable[object]]
 

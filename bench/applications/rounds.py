@@ -21,8 +21,8 @@ from bench.applications.recoveries import RECOVERIES, open_regions_for, wait_for
 from bench.applications.results import count_gaps
 from bench.applications.streams import KafkaStreams
 from bench.standby.contestants import SharedServers
-from e2e.support.waiting import PATIENCE
-from tests.integration.support.regions import USER, Region, begin_transaction
+from harness.integration.regions import USER, Region, begin_transaction
+from harness.waiting import PATIENCE
 
 
 @dataclass(frozen=True)

@@ -25,15 +25,15 @@ from bench.applications.click_producer import (
     find_team,
     read_clock_ms,
 )
-from e2e.support import kafka as clients
-from hack.cache import cached_state
-from hack.jars import resolved
+from harness.builds.cache import cached_state
+from harness.builds.jars import resolved
+from harness.integration.regions import Region
+from harness.integration.waiting import eventually
+from harness.processes.lifecycle import Process
+from harness.scenarios import kafka as clients
+from harness.servers.kafka import JAVA_OPTIONS
 from sluice.plan.kafka_types import TopicPartition
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.integration.support.regions import Region
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import JAVA_OPTIONS
-from tests.support.processes import Process
 
 BY_TEAM: Final = "clicks-teams"
 BY_USER: Final = "clicks-users"

@@ -39,8 +39,11 @@ from bench.archive.worst_moment import WorstMoment, find_worst_moment
 from bench.archive.year import LATENCY_SECONDS
 from bench.earlier_release import CURRENT, ROUNDS, ReleaseComparison, take_turns
 from bench.replay.inputs import MAX_BATCH
-from e2e.support.kafka import read_in_batches
-from e2e.support.releases import FIFTH, FOURTH
+from harness.processes.lifecycle import free_port
+from harness.scenarios.kafka import read_in_batches
+from harness.scenarios.releases import FIFTH, FOURTH
+from harness.simulation.archive_builder import parse_batches
+from harness.simulation.bucket import make_root_key
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.journal.replay_positions import commit_positions
@@ -57,9 +60,6 @@ from sluice.kafka.wire.single_requests import connect_to_topic
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.kafka_types import TopicDescription, TopicPartition, kafka_uuid
 from sluice.worker.assignment import Assignment, Slice, TopicRoute
-from tests.simulation.bucket import make_root_key
-from tests.support.archives import parse_batches
-from tests.support.processes import free_port
 
 RELEASE_FOR_HISTORY: Final = FOURTH
 RELEASE_FOR_COMPACTED: Final = FIFTH

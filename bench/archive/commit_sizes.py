@@ -7,6 +7,7 @@ from base64 import urlsafe_b64encode
 from itertools import product
 from typing import Final
 
+from harness.simulation.bucket import MemoryBucket
 from sluice.archive.format.chain import commit_name
 from sluice.archive.format.documents import encode_commit
 from sluice.archive.keys.sealing import SealedObjects
@@ -20,7 +21,6 @@ from sluice.plan.archive.commits import (
     RestorePoint,
     TopicAtPoint,
 )
-from tests.simulation.bucket import MemoryBucket
 
 _PARTITIONS_OF_A_TOPIC: Final = 10
 _NOW_MS: Final = 1_800_000_000_000

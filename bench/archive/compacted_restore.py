@@ -22,7 +22,7 @@ from bench.archive.copies import count_records
 from bench.archive.operated_restore import restore_by_operator, start_api_server
 from bench.archive.programs import PATIENCE_SECONDS
 from bench.archive.scene import ArchiveServers, BenchArchive
-from e2e.support.kafka import read_in_batches
+from harness.scenarios.kafka import read_in_batches
 from sluice.plan.kafka_types import TopicDescription
 
 _PARTITIONS: Final = 2

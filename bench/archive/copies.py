@@ -48,7 +48,7 @@ from bench.archive.scene import (
 from bench.common import until
 from bench.replay.inputs import INPUTS, PARTITIONS, Input, fill
 from bench.replay.replays import planned
-from e2e.support.kafka import read_in_batches
+from harness.scenarios.kafka import read_in_batches
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 

@@ -7,7 +7,7 @@ import re
 from typing import NamedTuple
 from urllib.parse import unquote
 
-from tests.support.relay import Relay
+from harness.servers.relay import Relay
 
 
 class BilledRequest(NamedTuple):

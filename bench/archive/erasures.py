@@ -25,6 +25,11 @@ from datetime import timedelta
 from typing import Any, Final, cast
 
 from bench.archive.year_plan import WatchedStore
+from harness.servers.object_store import S3Access
+from harness.simulated_engine.archive_aging import commit, go_on, start_archive
+from harness.simulated_engine.world import BUCKET, World
+from harness.simulation.archive_builder import parse_batches
+from harness.simulation.bucket import make_root_key
 from sluice.archive.catalog.offsets_and_chunks import MAX_OFFSET
 from sluice.archive.reading.stored_chunks import read_stored_chunks
 from sluice.archive.repository import ArchiveRepository
@@ -32,11 +37,6 @@ from sluice.archive.store.interface import BucketAddress, BucketLock, ObjectStor
 from sluice.archive.upkeep.verify import verify_archive
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.plan.archive.commits import PartitionId
-from tests.simulation.bucket import make_root_key
-from tests.support.archives import parse_batches
-from tests.support.object_store import S3Access
-from tests.unit.engine.archive.aging import commit, go_on, start_archive
-from tests.unit.engine.world import BUCKET, World
 
 NIGHTS: Final = 20
 _DAYS: Final = 20

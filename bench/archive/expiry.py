@@ -35,7 +35,10 @@ import yaml
 from bench.archive.month import DAYS, KEEP_DAYS, LOCK, PARTITIONS, FilledMonth
 from bench.archive.programs import SLUICE, MeasuredProgram, ProgramCost, start_operator
 from bench.archive.scene import ArchiveServers
-from e2e.cluster.embedded import control_plane
+from harness.integration.served_crds import serve_crds
+from harness.local_kubernetes.embedded import control_plane
+from harness.servers.object_store import S3Access, start_minio
+from harness.simulation.bucket import make_root_key
 from sluice.api.base import API_VERSION
 from sluice.api.body import Body
 from sluice.api.resources import parse_quantity
@@ -44,9 +47,6 @@ from sluice.archive.store.interface import DAY_MS, HOUR_MS, BucketAddress, read_
 from sluice.kube.client import Kube
 from sluice.plan.archive.health import read_time
 from sluice.plan.times import format_time
-from tests.integration.support.served_crds import serve_crds
-from tests.simulation.bucket import make_root_key
-from tests.support.object_store import S3Access, start_minio
 
 COMMITS: Final = {"expiry": 260_000, "expiry-minio": 26_000}
 """The number of archive commits for each part."""

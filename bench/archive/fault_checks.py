@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from bench.archive.scene import BenchRestore
 from bench.archive.traffic import MixedTraffic
-from e2e.support.checker import differences
-from e2e.support.kafka import Read, read_topic
+from harness.replay_checks.checker import differences
+from harness.scenarios.kafka import Read, read_topic
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, RestorePoint
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.source_target_offset_mapping import translate_bookmark

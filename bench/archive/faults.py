@@ -44,6 +44,11 @@ from bench.archive.programs import PATIENCE_SECONDS, MeasuredProgram
 from bench.archive.scene import ArchiveServers, BenchArchive, BenchRestore
 from bench.archive.traffic import MixedTraffic
 from bench.common import until
+from harness.processes.lifecycle import free_port
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.object_store import S3Access
+from harness.simulation.bucket import make_root_key
+from harness.simulation.filled_archive import replace_file
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import open_store, read_clock_ms
 from sluice.archive.upkeep.verify import verify_archive
@@ -54,11 +59,6 @@ from sluice.plan.archive.commits import ArchiveCommit
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.errors import ExitCode
 from sluice.worker.pace.rate import Rates
-from tests.simulation.bucket import make_root_key
-from tests.support.filled_archive import replace_file
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.object_store import S3Access
-from tests.support.processes import free_port
 
 _PARTITIONS: Final = (3, 2)
 _COMMIT_SECONDS: Final = 0.2

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 
-from tests.support.relay import Relay
+from harness.servers.relay import Relay
 
 
 class FaultyRelay(Relay):

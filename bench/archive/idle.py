@@ -26,12 +26,12 @@ from bench.archive.counting_relay import BilledRequest, CountingRelay
 from bench.archive.operated_restore import start_api_server, start_pod
 from bench.archive.programs import PATIENCE_SECONDS, MeasuredProgram, start_operator
 from bench.archive.scene import ROOT_KEY, ArchiveServers
+from harness.integration.served_crds import serve_crds
+from harness.processes.lifecycle import free_port
+from harness.simulation.bucket import make_root_key
 from sluice.api.base import API_VERSION
 from sluice.api.body import Body
 from sluice.kube.client import Kube
-from tests.integration.support.served_crds import serve_crds
-from tests.simulation.bucket import make_root_key
-from tests.support.processes import free_port
 
 IDLE_SECONDS: Final = 310
 """The operator and the writer repeat some requests in their first turn after five minutes, so this includes one."""

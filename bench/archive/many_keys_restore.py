@@ -21,7 +21,8 @@ import numpy as np
 from bench.archive.compacted_restore import watch_disk
 from bench.archive.operated_restore import restore_by_operator, start_api_server
 from bench.archive.scene import ArchiveServers, require_count
-from e2e.support.kafka import read_in_batches
+from harness.scenarios.kafka import read_in_batches
+from harness.simulation.bucket import make_root_key
 from sluice.archive.format.packs import PackBuilder
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import open_store, read_clock_ms
@@ -32,7 +33,6 @@ from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.worker.restore.source import SCAN_MESSAGE
-from tests.simulation.bucket import make_root_key
 
 _UPDATES: Final = 10
 _TOPIC: Final = "many-keys"

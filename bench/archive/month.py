@@ -9,6 +9,8 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
+from harness.simulation.archive_builder import ArchivedRecord, make_batch
+from harness.simulation.bucket import make_root_key
 from sluice.archive.format.chain import FAN_OUT, commit_name, digest_of, summary_name
 from sluice.archive.format.documents import encode_commit
 from sluice.archive.format.packs import PackBuilder
@@ -35,8 +37,6 @@ from sluice.plan.archive.commits import (
     TopicAtPoint,
 )
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
-from tests.simulation.bucket import make_root_key
-from tests.support.archives import ArchivedRecord, make_batch
 
 DAYS: Final = 30
 KEEP_DAYS: Final = 29

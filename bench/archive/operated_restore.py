@@ -19,16 +19,16 @@ from bench.archive.programs import SLUICE, MeasuredProgram, ProgramCost
 from bench.archive.scene import ROOT_KEY, ArchiveServers
 from bench.common import until
 from bench.earlier_release import CURRENT, make_environment
-from e2e.cluster.embedded import control_plane
+from harness.integration.replay import write_secret
+from harness.integration.served_crds import serve_crds
+from harness.integration.world import World, create_namespace
+from harness.local_kubernetes.embedded import control_plane
+from harness.simulation.bucket import make_root_key
 from sluice.archive.store.interface import BucketAddress
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal import audit
 from sluice.kube.client import Kube
 from sluice.manifests.names import RECORD_TOPIC
-from tests.integration.support.replay import write_secret
-from tests.integration.support.served_crds import serve_crds
-from tests.integration.support.world import World, create_namespace
-from tests.simulation.bucket import make_root_key
 
 _PATIENCE_SECONDS: Final = 3600.0
 _LOOK_SECONDS: Final = 0.05

@@ -24,7 +24,7 @@ from typing import Final, Literal
 import yaml
 
 from bench.replay.listener import Listener
-from hack.cache import cache_folder, cached_state
+from harness.builds.cache import cache_folder, cached_state
 
 Tuning = Literal["defaults", "tuned"]
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from tests.support.processes import free_port
+from harness.processes.lifecycle import free_port
 
 SLUICE: Final = (sys.executable, str(Path(__file__).parents[2] / "operator_image" / "entrypoint"))
 """The command ``sluice`` of this tree, as a container starts it."""

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from bench.archive.following import PARTITIONS_OF_A_TOPIC
+from harness.simulation.archive_builder import ArchivedRecord, make_batch
 from sluice.archive.format.chain import FAN_OUT
 from sluice.archive.format.packs import PackBuilder
 from sluice.archive.repository import ArchiveRepository
@@ -22,7 +23,6 @@ from sluice.plan.archive.commits import (
 )
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.worker.archiver.batches import CHUNK_BYTES
-from tests.support.archives import ArchivedRecord, make_batch
 
 COMMIT_MS: Final = 10_000
 RECORDS: Final = 3

@@ -19,6 +19,9 @@ from bench.archive.programs import PATIENCE_SECONDS, POLL_SECONDS, SLUICE, Measu
 from bench.common import JVM, until
 from bench.replay.inputs import MAX_BATCH
 from bench.replay.listener import Listener, encrypted
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.object_store import S3Access, start_s3
+from harness.simulation.bucket import make_root_key
 from sluice.archive.format.chain import commit_name
 from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
@@ -36,9 +39,6 @@ from sluice.worker.assignment import ArchiveReading, Assignment, Slice, TopicRou
 from sluice.worker.errors import ExitCode
 from sluice.worker.pace.rate import Rates
 from sluice.worker.restore.options import ACCESS_FILE, OPTIONS_FILE, RestoreOptions
-from tests.simulation.bucket import make_root_key
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.object_store import S3Access, start_s3
 
 _BROKER: Final = {
     "message.max.bytes": str(MAX_BATCH),

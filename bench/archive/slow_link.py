@@ -19,9 +19,9 @@ from urllib.parse import urlsplit
 from bench.archive.programs import MeasuredProgram
 from bench.archive.scene import ArchiveServers, BenchArchive
 from bench.replay.inputs import INPUTS, PARTITIONS, fill
+from harness.processes.lifecycle import free_port
+from harness.servers.slow_relay import SlowRelay
 from sluice.worker.errors import ExitCode
-from tests.support.processes import free_port
-from tests.support.slow_relay import SlowRelay
 
 _BYTES_A_SECOND: Final = 10_000_000 // 8
 _SECONDS: Final = 150

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from bench.archive.following import PARTITIONS_OF_A_TOPIC
 from bench.archive.quiet_history import COMMIT_MS, TABLE_BATCHES, make_quiet_batch
-from tests.support.full_copy_model import DAY_MS, ModelledPartition, run_schedule
+from harness.archive_checks.full_copy_model import DAY_MS, ModelledPartition, run_schedule
 
 _KEEP_MS: Final = 400 * DAY_MS
 _STEP_MS: Final = 3_600_000

@@ -24,7 +24,9 @@ from typing import Any, Final, cast
 from bench.archive.scene import ArchiveServers
 from bench.archive.year_plan import PARTITIONS, PlanningTask
 from bench.earlier_release import CURRENT, compare_with_release, make_environment
-from e2e.support.releases import FOURTH
+from harness.scenarios.releases import FOURTH
+from harness.simulation.archive_builder import ArchivedRecord, make_batch
+from harness.simulation.bucket import make_root_key
 from sluice.archive.format.chain import FAN_OUT, commit_name, digest_of, summary_name
 from sluice.archive.format.documents import encode_commit
 from sluice.archive.format.packs import PackBuilder
@@ -34,8 +36,6 @@ from sluice.archive.store.interface import DAY_MS, HOUR_MS, BucketAddress, open_
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, KeyId, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
-from tests.simulation.bucket import make_root_key
-from tests.support.archives import ArchivedRecord, make_batch
 
 RELEASE: Final = FOURTH
 LATENCY_SECONDS: Final = 0.02

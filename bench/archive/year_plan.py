@@ -20,10 +20,10 @@ from functools import partial
 from typing import Any, Final, cast
 
 from bench.simulation.scale import ReplayOperator
+from harness.simulation.bucket import make_root_key
 from sluice.archive.reading.replay_read_grants import ArchiveGrant
 from sluice.archive.store.interface import HOUR_MS, BucketAddress, ObjectStore, open_store
 from sluice.engine.runtime.python_gc import freeze_heap
-from tests.simulation.bucket import make_root_key
 
 PARTITIONS: Final = 10
 """The number of partitions of each topic."""

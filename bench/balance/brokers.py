@@ -14,8 +14,8 @@ from confluent_kafka.admin import AdminClient, PartitionMetadata
 from prometheus_client.parser import text_string_to_metric_families
 
 from bench.balance.workload import Place
-from e2e.support.waiting import PATIENCE
-from tests.support.kafka import KafkaCluster, KafkaServer
+from harness.servers.kafka import KafkaCluster, KafkaServer
+from harness.waiting import PATIENCE
 
 _FROM_PRODUCERS: Final = "kafka_server_brokertopicmetrics_bytesinpersec_total"
 _FROM_LEADERS: Final = "kafka_server_brokertopicmetrics_replicationbytesinpersec_total"

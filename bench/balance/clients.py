@@ -15,8 +15,8 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from bench.balance.workload import PARTITIONS, LoadedPartition, Place
-from e2e.support.kafka import Config, producer_config, read_in_batches, serve
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.scenarios.kafka import Config, producer_config, read_in_batches, serve
+from harness.waiting import PATIENCE, wait_until
 
 RecordId = tuple[str, int, int]
 """Topic, partition, and the number that is a record's key."""

@@ -12,18 +12,18 @@ from typing import Any, Final
 
 from bench.balance.workload import BROKERS
 from bench.objects.stage import CLUSTER, NAMESPACE, OperatorProcess, Stage, stage
-from e2e.cluster.embedded import binaries
-from e2e.support.kubectl import Kubectl, is_ready, summary
-from e2e.support.objects import CALM
+from harness.integration.played_nodes import PlayedNodes
+from harness.integration.waiting import eventually
+from harness.local_kubernetes.embedded import binaries
+from harness.scenarios.kubectl import Kubectl, is_ready, summary
+from harness.scenarios.objects import CALM
+from harness.servers.kafka import JAVA_OPTIONS, KafkaCluster
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 from sluice.manifests import labels
 from sluice.manifests.metadata import metadata, secret
 from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.integration.support.played_nodes import PlayedNodes
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import JAVA_OPTIONS, KafkaCluster
 
 _SPEC: Final = {
     "nodePools": [

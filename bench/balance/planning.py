@@ -18,7 +18,7 @@ from statistics import fmean
 from typing import Any, Final, NamedTuple
 
 from bench.earlier_release import CURRENT, compare_with_release, make_environment
-from e2e.support.releases import FIFTH
+from harness.scenarios.releases import FIFTH
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.replicas.disk_limit import LIMIT_PERCENT, DiskSizes
 from sluice.plan.replicas.move_selection import PlacementBrokers

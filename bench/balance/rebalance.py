@@ -30,8 +30,8 @@ from bench.balance.clients import Witness, count_lost, count_repeated, create_to
 from bench.balance.cluster import start_operator, start_servers
 from bench.balance.results import ClientAccount, ClusterLoad, RebalanceOutcome
 from bench.objects.stage import CLUSTER
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.waiting import PATIENCE, wait_until
 
 _PARTITION_BYTES: Final = 6_000_000
 _HEAD_START_SECONDS: Final = 60

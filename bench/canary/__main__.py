@@ -34,15 +34,15 @@ from rich.console import Console
 
 from bench.canary.results import Results, describe
 from bench.common import tell
-from e2e.canary.bad_changes import BAD_CHANGES, SICK_LEADER
-from e2e.canary.case import Case
-from e2e.canary.further_changes import FURTHER_CHANGES
-from e2e.canary.harmless import HARMLESS
-from e2e.canary.trial import Findings, Trial, create_cluster
-from e2e.cluster.provider import choose
-from e2e.support import artifacts, objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, prepare, run
+from harness.canary.bad_changes import BAD_CHANGES, SICK_LEADER
+from harness.canary.case import Case
+from harness.canary.further_changes import FURTHER_CHANGES
+from harness.canary.harmless import HARMLESS
+from harness.canary.trial import Findings, Trial, create_cluster
+from harness.local_kubernetes.provider import choose
+from harness.scenarios import artifacts, objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, prepare, run
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "canary.json"
 PARTS: Final = {"bad": (*BAD_CHANGES, SICK_LEADER), "harmless": HARMLESS, "further": FURTHER_CHANGES}

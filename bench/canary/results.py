@@ -14,13 +14,13 @@ from typing import Any, Final
 from rich.table import Table
 
 from bench.common import keep, versions
-from e2e.canary.bad_changes import BAD_CHANGES, SICK_LEADER
-from e2e.canary.case import Case
-from e2e.canary.further_changes import FURTHER_CHANGES
-from e2e.canary.harmless import HARMLESS
-from e2e.canary.outages import Outage, measure_span
-from e2e.canary.trial import Findings
-from hack.cache import locked
+from harness.builds.cache import locked
+from harness.canary.bad_changes import BAD_CHANGES, SICK_LEADER
+from harness.canary.case import Case
+from harness.canary.further_changes import FURTHER_CHANGES
+from harness.canary.harmless import HARMLESS
+from harness.canary.outages import Outage, measure_span
+from harness.canary.trial import Findings
 
 PASSED: Final = "passed"
 FAILED: Final = "failed"

@@ -17,15 +17,15 @@ from rich.console import Console
 
 from bench.chaos.results import Leg, Results
 from bench.common import tell
-from e2e.chaos.experiment import Experiment
-from e2e.chaos.faults import PREPARED, known
-from e2e.chaos.schedule import DENSE, ROLL, SPARSE, Density, is_calm, rounds
-from e2e.cluster.embedded.disasters import Disasters
-from e2e.cluster.embedded.volumes import LIMITED
-from e2e.cluster.provider import choose
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment, prepare
+from harness.chaos.experiment import Experiment
+from harness.chaos.faults import PREPARED, known
+from harness.chaos.schedule import DENSE, ROLL, SPARSE, Density, is_calm, rounds
+from harness.local_kubernetes.embedded.disasters import Disasters
+from harness.local_kubernetes.embedded.volumes import LIMITED
+from harness.local_kubernetes.provider import choose
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment, prepare
 from sluice.versions import KAFKA_VERSIONS
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "chaos.json"

@@ -14,7 +14,7 @@ from rich.table import Table
 
 from bench.common import keep, versions
 from bench.failover.results import distribution
-from e2e.chaos.experiment import Recovery
+from harness.chaos.experiment import Recovery
 
 
 @dataclass(frozen=True)

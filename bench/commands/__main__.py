@@ -35,9 +35,9 @@ from rich.table import Table
 from bench.common import keep_part, print_figures
 from bench.earlier_release import CURRENT, find_checkout, select_code, take_turns
 from demo.quickstart import GROUP, NAMESPACE, REPLAY_NAME, SOURCE
-from e2e.support.environment import ROOT, connect
-from e2e.support.kubectl import Kubectl
-from e2e.support.releases import FIFTH
+from harness.scenarios.environment import ROOT, connect
+from harness.scenarios.kubectl import Kubectl
+from harness.scenarios.releases import FIFTH
 
 RESULTS: Final = ROOT / "bench" / "results" / "commands.json"
 COMMANDS: Final = {

@@ -42,8 +42,8 @@ from bench.contracts.orders import DEFINITIONS, Digests, count_misread, fill_top
 from bench.contracts.results import compute_figures, list_missed, tabulate_runs
 from bench.replay.__main__ import settle
 from bench.replay.inputs import delete_topics, make_topics
-from tests.support.kafka import start_cluster
-from tests.support.schema_registry import StandInRegistry, serve
+from harness.servers.kafka import start_cluster
+from harness.servers.schema_registry import StandInRegistry, serve
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "contracts.json"
 _RECORDS: Final = 1_000_000

@@ -14,7 +14,7 @@ from bench.archive.programs import SLUICE
 from bench.contracts.orders import CURRENT_ID, DEFINITIONS, ID_SHIFT, LEAST_AMOUNT
 from bench.replay.listener import Listener
 from bench.replay.replays import planned
-from hack.jars import resolved
+from harness.builds.jars import resolved
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.engine.replay.assignment import build_record_rules

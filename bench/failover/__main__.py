@@ -55,14 +55,14 @@ from bench.failover.results import (
 )
 from bench.failover.timeline import Timeline, draw
 from bench.failover.writers import Acknowledged, Prober, Writer
-from e2e.chaos.faults import ContainerKilled, NodeLost
-from e2e.support.environment import prepare
+from harness.chaos.faults import ContainerKilled, NodeLost
+from harness.integration.configured_kafka import RunningCluster, lay_out, running_cluster
+from harness.scenarios.environment import prepare
+from harness.servers.librdkafka import librdkafka_config
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.client_config import ClientAccess, java_properties, librdkafka_json
 from sluice.plan.kafka_types import NewTopic
 from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS
-from tests.support.configured_kafka import RunningCluster, lay_out, running_cluster
-from tests.support.librdkafka import librdkafka_config
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "failover.json"
 TOPIC: Final = "writes"

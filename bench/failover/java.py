@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from bench.failover.writers import EVERY, Acknowledged
-from hack.cache import cached_folder
+from harness.builds.cache import cached_folder
+from harness.servers.kafka import image_folder
 from sluice.kafka.settings import ConnectionSettings
-from tests.support.kafka import image_folder
 
 _PLUGIN: Final = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy"
 RETRIES: Final = "retries=2147483647\n"

@@ -18,13 +18,13 @@ from confluent_kafka.admin import AdminClient
 from bench.failover.results import Noticed
 from bench.failover.timeline import Timeline
 from bench.failover.writers import Writer
-from e2e.chaos.faults import Maker, OperatorKilled, Target
-from e2e.chaos.unaware import Unaware
-from e2e.cluster.provider import choose
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body
+from harness.chaos.faults import Maker, OperatorKilled, Target
+from harness.chaos.unaware import Unaware
+from harness.local_kubernetes.provider import choose
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster, numbered
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body
 from sluice.versions import KAFKA_VERSIONS
 
 NAMESPACE: Final = "e2e-failover"

@@ -18,13 +18,13 @@ from typing import Final
 
 from bench.common import JVM
 from bench.raw import connect_to_broker, produce
+from harness.servers.kafka import start_cluster
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.fetch_produce import BatchToSend
 from sluice.plan.kafka_types import NewTopic
-from tests.support.kafka import start_cluster
 
 SEGMENTS: Final[Mapping[str, int]] = {"1 GiB": 1024**3, "128 MiB": 128 * 1024**2}
 """Kafka's default, and a smaller size."""

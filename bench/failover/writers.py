@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from confluent_kafka import Message, Producer
 
-from e2e.support.kafka import serve
+from harness.scenarios.kafka import serve
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.kafka.settings import ConnectionSettings

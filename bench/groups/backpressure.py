@@ -25,15 +25,15 @@ from bench.common import until
 from bench.groups.results import GroupResults
 from bench.objects.stage import NAMESPACE, Stage, stage
 from bench.retention.scene import manifest
-from e2e.support.kubectl import is_ready
+from harness.scenarios.kubectl import is_ready
+from harness.servers.kafka import JAVA_OPTIONS
+from harness.servers.librdkafka import librdkafka_config
 from sluice.api.base import API_VERSION
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.kafka_types import TopicPartition
-from tests.support.kafka import JAVA_OPTIONS
-from tests.support.librdkafka import librdkafka_config
 
 SECONDS: Final = 600
 RECORD: Final = 1000

@@ -34,7 +34,7 @@ from bench.groups.traffic import LONGEST_DELAY, TOPICS, Group, Traffic
 from bench.objects.clients import PATIENCE, side_by_side
 from bench.objects.operator import PAUSE
 from bench.objects.stage import CLUSTER, NAMESPACE, OperatorProcess, stage
-from e2e.support.releases import FOURTH
+from harness.scenarios.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.engine.group.reconciler import REFRESH_SECONDS
 from sluice.kafka.admin.client import KafkaAdmin

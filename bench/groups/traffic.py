@@ -17,11 +17,11 @@ from kafka.protocol.consumer.metadata import ConsumerProtocolAssignment, Consume
 
 from bench.common import until
 from bench.objects.clients import side_by_side
+from harness.servers.librdkafka import librdkafka_config
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata, offset_commit_request
 from sluice.kafka.errors import check_error_code
 from sluice.plan.kafka_types import NewTopic, TopicPartition
-from tests.support.librdkafka import librdkafka_config
 
 TOPICS: Final = 100
 PARTITIONS: Final = 10

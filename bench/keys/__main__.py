@@ -26,8 +26,8 @@ from bench.keys.fleet import client_image
 from bench.keys.results import Results
 from bench.keys.rotations import minutes, quorum, rotations
 from bench.keys.scene import Scene, set_up, timed
-from e2e.support.environment import prepare
-from e2e.support.kubectl import Body
+from harness.scenarios.environment import prepare
+from harness.scenarios.kubectl import Body
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "keys.json"
 _FAULTS: Final = ("client_errors", "lost_records", "attempts_allowed", "controls_refused")

@@ -14,11 +14,11 @@ from confluent_kafka.admin import AdminClient
 from bench.keys.client import PARTITIONS
 from bench.keys.requests import Request, Writer, commit, create, read, transact, write
 from bench.keys.scene import BROKERS, NAME, TENANTS, Scene, ending_early
-from e2e.support import kafka, objects, replays
-from e2e.support.cluster import numbered
-from e2e.support.kafka import Config
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.scenarios import kafka, objects, replays
+from harness.scenarios.cluster import numbered
+from harness.scenarios.kafka import Config
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.waiting import PATIENCE, wait_until
 from sluice.api.keys import REVOKE_ANNOTATION
 from sluice.kube import pki
 from sluice.manifests import names

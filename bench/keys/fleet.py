@@ -19,12 +19,13 @@ from typing import Final
 from bench.keys.client import IDLE, MOUNT, PARTITIONS, REREADS, RESTARTED
 from bench.keys.results import Load, Named, judge
 from bench.keys.scene import BROKERS, NAME, Scene, watching
-from e2e.support import kafka, objects
-from e2e.support.environment import load_command, run
-from e2e.support.kubectl import Body
-from e2e.support.waiting import wait_until
-from hack import builders, images
-from hack.cache import cached_folder
+from hack import images
+from harness.builds import builders
+from harness.builds.cache import cached_folder
+from harness.scenarios import kafka, objects
+from harness.scenarios.environment import load_command, run
+from harness.scenarios.kubectl import Body
+from harness.waiting import wait_until
 
 RATE: Final = 35
 """The records per second that each client writes."""

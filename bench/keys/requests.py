@@ -13,9 +13,9 @@ from typing import Final
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from e2e.support.kafka import Config
-from e2e.support.kubectl import Body, Kubectl, KubectlError, condition
-from e2e.support.waiting import wait_until
+from harness.scenarios.kafka import Config
+from harness.scenarios.kubectl import Body, Kubectl, KubectlError, condition
+from harness.waiting import wait_until
 from sluice.api.reasons import Reason
 
 Request = Callable[[Config], str | None]

@@ -14,7 +14,7 @@ from typing import Any, Final
 from rich.table import Table
 
 from bench.common import keep, versions
-from hack.cache import locked
+from harness.builds.cache import locked
 
 _NOT_REFUSED: Final = ("allowed", "control refused")
 

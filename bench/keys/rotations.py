@@ -21,15 +21,15 @@ from confluent_kafka.admin import (
 
 from bench.keys.fleet import Fleet
 from bench.keys.scene import NAME, Scene, ending_early, presented
-from e2e.chaos.faults import OperatorKilled, Target
-from e2e.support import kafka, objects
-from e2e.support.kubectl import Body
-from e2e.support.waiting import wait_until
+from harness.chaos.faults import OperatorKilled, Target
+from harness.scenarios import kafka, objects
+from harness.scenarios.kubectl import Body
+from harness.tls.certificates import issuer_among
+from harness.waiting import wait_until
 from sluice.api.certificates import Subject
 from sluice.api.keys import ROTATE_ANNOTATION
 from sluice.kube import pki
 from sluice.manifests import names
-from tests.support.certificates import issuer_among
 
 _WITHOUT_RESTARTS: Final = (Subject.CERTIFICATES, Subject.CA, Subject.CLIENTS_CA)
 _PATIENCE: Final = 900.0

@@ -12,10 +12,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body, Kubectl
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body, Kubectl
 
 BROKERS: Final = 3
 NAME: Final = "vault"

@@ -20,7 +20,7 @@ from bench.common import keep_part, print_figures
 from bench.moving.conversions import ConvertedInput, convert_input
 from bench.moving.fields import FieldFate, find_fates
 from bench.moving.serving import choose_different, serve
-from e2e.support.environment import USUAL_IMAGES, prepare
+from harness.scenarios.environment import USUAL_IMAGES, prepare
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "moving.json"
 _SERVED: Final = 5

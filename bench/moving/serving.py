@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Final
 
 from bench.moving.conversions import CLUSTER, Body, ConvertedInput, ListenerAccess, convert_documents, find_objects
-from e2e.support import objects
-from e2e.support.environment import Environment, image_names
-from e2e.support.kubectl import Kubectl, KubectlError, WaitTimeoutError
+from harness.scenarios import objects
+from harness.scenarios.environment import Environment, image_names
+from harness.scenarios.kubectl import Kubectl, KubectlError, WaitTimeoutError
 from sluice.kube import pki
 from sluice.plan.cluster.config.broker_config import COPIES
 

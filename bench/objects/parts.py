@@ -15,7 +15,7 @@ from bench.objects.operator import PAUSE, RESUME
 from bench.objects.results import Results
 from bench.objects.silence import silent_servers
 from bench.objects.stage import CLUSTER, NAMESPACE, OperatorProcess, Stage
-from e2e.support.releases import FOURTH
+from harness.scenarios.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 

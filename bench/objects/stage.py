@@ -18,14 +18,14 @@ import aiohttp
 from bench.common import JVM
 from bench.earlier_release import CURRENT, select_code
 from bench.objects.operator import STALL
-from e2e.cluster.embedded import binaries, control_plane
+from harness.chart.helm import Helm
+from harness.integration.served_crds import serve_crds
+from harness.integration.world import create_namespace
+from harness.local_kubernetes.embedded import binaries, control_plane
+from harness.processes.lifecycle import free_port
+from harness.servers.kafka import KafkaCluster, start_cluster
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
-from tests.integration.support.served_crds import serve_crds
-from tests.integration.support.world import create_namespace
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.processes import free_port
 
 NAMESPACE: Final = "bench"
 CLUSTER: Final = "demo"

@@ -15,12 +15,12 @@ from bench.archive.year import GeneratedYear
 from bench.archive.year_plan import WatchedStore
 from bench.production.results import PartResult
 from bench.production.soak_scene import make_schema
-from e2e.support.environment import run
+from harness.scenarios.environment import run
+from harness.servers.object_store import start_s3
+from harness.simulation.bucket import make_root_key
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import BucketAddress, ObjectStore, open_store
 from sluice.plan.archive.amendments import NewTimeline
-from tests.simulation.bucket import make_root_key
-from tests.support.object_store import start_s3
 
 _FORMATS: Final = {"avro": "Avro", "protobuf": "Protobuf", "json": "JSONSchema"}
 _FURTHER_SCHEMAS: Final = 100

@@ -14,12 +14,12 @@ from typing import Any
 
 import sluice.handlers.process  # noqa: F401 - the operator's modules
 from bench.production.soak_usage import read_usage
+from harness.simulation.bucket import make_root_key
 from sluice.api.base import build_models
 from sluice.api.schema import TopicSchema
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.plan.schema.compatibility import check_schema_change
-from tests.simulation.bucket import make_root_key
 
 
 async def _open_archive(address: Any) -> object:

@@ -14,7 +14,7 @@ from bench.common import keep_part
 from bench.production.results import AT_LEAST, PartResult
 from bench.simulation import histories
 from bench.simulation.rediscovery import Symptom, rediscover
-from e2e.support.releases import FOURTH, THIRD
+from harness.scenarios.releases import FOURTH, THIRD
 
 _SERIES: Final = histories.HistorySeries(1_000_001, 25, ("--theme", "production"))
 _ROLLBACK: Final = "an upgrade is rolled back only if the new revision is at fault"

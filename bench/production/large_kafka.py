@@ -23,10 +23,10 @@ from typing import Any, Final
 from kafka.protocol.admin import DescribeLogDirsRequest
 from kafka.protocol.metadata import MetadataRequest
 
-from tests.simulation.kafka import Change, Kafka
-from tests.simulation.kafka.answers.calls import Reply
-from tests.simulation.kafka.listeners import Listeners
-from tests.simulation.kafka.wire import encode_response
+from harness.simulation.kafka import Change, Kafka
+from harness.simulation.kafka.answers.calls import Reply
+from harness.simulation.kafka.listeners import Listeners
+from harness.simulation.kafka.wire import encode_response
 
 TOPICS: Final = [f"shop.events-{number:04}" for number in range(5_000)]
 PARTITIONS: Final = 20

@@ -37,8 +37,12 @@ from bench.objects.clients import side_by_side
 from bench.objects.stage import OperatorProcess
 from bench.production import large_kafka, timed_operator
 from bench.production.results import PartResult
-from e2e.cluster.embedded import control_plane
-from e2e.support.releases import FOURTH
+from harness.integration.played_nodes import PlayedNodes
+from harness.integration.served_crds import serve_crds
+from harness.integration.world import create_namespace
+from harness.local_kubernetes.embedded import control_plane
+from harness.processes.lifecycle import free_port
+from harness.scenarios.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 from sluice.manifests import labels
@@ -46,10 +50,6 @@ from sluice.manifests.metadata import metadata, secret
 from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.kafka_types import format_kafka_id
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.integration.support.played_nodes import PlayedNodes
-from tests.integration.support.served_crds import serve_crds
-from tests.integration.support.world import create_namespace
-from tests.support.processes import free_port
 
 NAMESPACE: Final = "bench"
 CLUSTER: Final = "demo"

@@ -59,9 +59,17 @@ from bench.production.soak_scene import Scene
 from bench.production.soak_schedule import Act, pause_archives_for_counts, plan_acts
 from bench.production.soak_servers import start_servers
 from bench.production.soak_usage import Usage, compute_figures, find_main_process, read_usage, summarize
-from e2e.support.environment import OPERATOR_LABELS, RELEASE, SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, prepare, run
-from e2e.support.kubectl import Body, KubectlError, WaitTimeoutError
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.scenarios.environment import (
+    OPERATOR_LABELS,
+    RELEASE,
+    SYSTEM_NAMESPACE,
+    USUAL_IMAGES,
+    Environment,
+    prepare,
+    run,
+)
+from harness.scenarios.kubectl import Body, KubectlError, WaitTimeoutError
+from harness.waiting import PATIENCE, wait_until
 from sluice.kube.client import Kube
 
 _MINUTES: Final = 60.0

@@ -25,10 +25,10 @@ from bench.production.soak_scene import (
     make_schema,
 )
 from bench.production.soak_servers import CLIENT_ID, TlsRelay
-from e2e.support import kafka, objects, replays
-from e2e.support.environment import METRICS_PORT, SYSTEM_NAMESPACE
-from e2e.support.kubectl import Body, condition, summary
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import kafka, objects, replays
+from harness.scenarios.environment import METRICS_PORT, SYSTEM_NAMESPACE
+from harness.scenarios.kubectl import Body, condition, summary
+from harness.waiting import PATIENCE
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
 from sluice.tls_trust import create_client_context
 

@@ -13,9 +13,9 @@ from urllib.parse import parse_qs, urlsplit
 
 from kafka.protocol.sasl import SaslHandshakeRequest
 
-from tests.simulation.kafka import Kafka
-from tests.simulation.kafka.answers.calls import Reply
-from tests.simulation.kafka.listeners import Listeners
+from harness.simulation.kafka import Kafka
+from harness.simulation.kafka.answers.calls import Reply
+from harness.simulation.kafka.listeners import Listeners
 
 
 class StandInMsk(Listeners):

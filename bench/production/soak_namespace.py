@@ -9,9 +9,9 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from e2e.support import objects
-from e2e.support.kubectl import Body, condition, is_ready, summary
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import objects
+from harness.scenarios.kubectl import Body, condition, is_ready, summary
+from harness.waiting import PATIENCE
 from sluice.api.objects import KINDS
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError

@@ -16,13 +16,13 @@ from confluent_kafka import Producer
 
 from bench.production.soak_namespace import SoakNamespace, retry, status_of
 from bench.production.soak_servers import ACCESS_KEYS, AUDIENCE, CLIENT_ID, SoakServers
-from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Body
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.scenarios import kafka, objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Body
+from harness.tls import company_pki
+from harness.waiting import PATIENCE, wait_until
 from sluice.archive.keys.root_keys import compute_fingerprint
-from tests.support import company_pki
 
 CLUSTER: Final = "kafka"
 REFERENCE: Final = {"name": CLUSTER}

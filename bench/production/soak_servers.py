@@ -23,10 +23,10 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
 from bench.production.soak_msk import StandInMsk
-from tests.support import company_pki
-from tests.support.object_store import S3Server, start_s3
-from tests.support.schema_registry import StandInRegistry
-from tests.support.vault import VaultServer, start_vault
+from harness.servers.object_store import S3Server, start_s3
+from harness.servers.schema_registry import StandInRegistry
+from harness.servers.vault import VaultServer, start_vault
+from harness.tls import company_pki
 
 AUDIENCE: Final = "kafka"
 CLIENT_ID: Final = "watcher"

@@ -36,7 +36,7 @@ from bench.replay.inputs import INPUTS, LARGE, MAX_BATCH, ROUNDS, Input, delete_
 from bench.replay.listener import Listener, encrypted
 from bench.replay.measured import Run
 from bench.replay.results import Results, label_contestant
-from tests.support.kafka import KafkaServer, start_cluster
+from harness.servers.kafka import KafkaServer, start_cluster
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "replay.json"
 BROKER_CONFIG: Final = {

@@ -19,8 +19,8 @@ from bench.earlier_release import compare_with_release, select_code
 from bench.replay.__main__ import BROKER_CONFIG, copy, settle
 from bench.replay.inputs import ENCRYPTED, filled
 from bench.replay.listener import Listener, encrypted
-from e2e.support.releases import RELEASES, THIRD
-from tests.support.kafka import start_cluster
+from harness.scenarios.releases import RELEASES, THIRD
+from harness.servers.kafka import start_cluster
 
 
 def main() -> None:

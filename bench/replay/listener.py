@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
+from harness.servers.kafka import KafkaCluster
 from sluice.kafka.settings import ConnectionSettings
 from sluice.worker.assignment import KafkaAccess
 from sluice.worker.kafka_access import connection_settings
-from tests.support.kafka import KafkaCluster
 
 
 @dataclass(frozen=True)

@@ -24,6 +24,7 @@ from bench.replay.inputs import MAX_BATCH, PARTITIONS
 from bench.replay.listener import Listener
 from bench.replay.measured import Run, Watch
 from bench.replay.replays import JOB, PREFIXES
+from harness.servers.librdkafka import librdkafka_config
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.records.batch import RecordBatch, split_batches
 from sluice.kafka.settings import ConnectionSettings
@@ -37,7 +38,6 @@ from sluice.kafka.wire.fetch_produce import (
     fetch_response,
 )
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
-from tests.support.librdkafka import librdkafka_config
 
 _AT_ONCE: Final = 8 * 1024 * 1024
 

@@ -17,11 +17,11 @@ from confluent_kafka import Consumer, TopicPartition
 
 from bench.replay.inputs import MAX_BATCH, PARTITIONS
 from bench.replay.measured import Run, Watch
-from e2e.support.waiting import wait_until
-from hack.cache import ROOT
-from hack.jars import resolved
-from tests.support.kafka import LOG4J
-from tests.support.processes import Process, free_port
+from harness.builds.cache import ROOT
+from harness.builds.jars import resolved
+from harness.processes.lifecycle import Process, free_port
+from harness.servers.kafka import LOG4J
+from harness.waiting import wait_until
 
 MIRRORMAKER: Final = "4.3.1"
 _BATCHES: Final[Mapping[str, object]] = {"linger.ms": 50, "batch.size": 1_000_000}

@@ -37,11 +37,11 @@ from bench.retention.kafka_doors import COMPACTABLE, DELETING
 from bench.retention.kubernetes_doors import DELETE_NAMESPACE, HOLD
 from bench.retention.results import Results, Tally
 from bench.retention.scene import CLUSTER_USER, USER, Door, Scene, manifest, scene
+from harness.integration.holds import BROKER, PASSWORD
+from harness.servers.kafka import JAVA_OPTIONS
 from sluice.api.base import API_VERSION
 from sluice.api.retention_hold import RELEASE_ANNOTATION
 from sluice.plan.text import format_count
-from tests.integration.support.holds import BROKER, PASSWORD
-from tests.support.kafka import JAVA_OPTIONS
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "retention.json"
 DOORS: Final = (*kafka_doors.DOORS, *kubernetes_doors.DOORS, *operator_doors.DOORS)

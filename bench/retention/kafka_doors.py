@@ -24,8 +24,8 @@ from confluent_kafka.admin import (
 
 from bench.common import until
 from bench.retention.scene import RECORDS, Attempt, Door, Scene
+from harness.integration.holds import PASSWORD, admin_of, config_of, tried
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
-from tests.integration.support.holds import PASSWORD, admin_of, config_of, tried
 
 DELETING: Final = {"cleanup.policy": "delete", "retention.ms": "1000"}
 OVERDUE: Final = {"cleanup.policy": "", "retention.ms": "1000"}

@@ -11,7 +11,7 @@ from typing import Any, Final
 from bench.objects.stage import CLUSTER, NAMESPACE
 from bench.retention.kafka_doors import COMPACTABLE
 from bench.retention.scene import Attempt, Door, Scene, manifest
-from e2e.support.kubectl import Body, condition
+from harness.scenarios.kubectl import Body, condition
 from sluice.api.base import API_VERSION
 from sluice.api.retention_hold import RELEASE_ANNOTATION
 from sluice.kube.client import path_of

@@ -16,19 +16,19 @@ from confluent_kafka.admin import AdminClient
 
 from bench.common import until
 from bench.objects.stage import CLUSTER, NAMESPACE, WEBHOOKS, Stage
-from e2e.cluster.embedded import binaries
-from e2e.support import kafka as client
-from e2e.support.cluster import numbered
-from e2e.support.kubectl import Body, condition
+from harness.chart.helm import Helm
+from harness.integration.admission import people
+from harness.integration.holds import PASSWORD, admin_of, every_right
+from harness.local_kubernetes.embedded import binaries
+from harness.scenarios import kafka as client
+from harness.scenarios.cluster import numbered
+from harness.scenarios.kubectl import Body, condition
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
 from sluice.plan.kafka_types import NewTopic
-from tests.integration.support.admission import people
-from tests.integration.support.holds import PASSWORD, admin_of, every_right
-from tests.support.helm import Helm
 
 USER: Final = "mallory"
 CLUSTER_USER: Final = "mallet"

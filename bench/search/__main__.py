@@ -37,9 +37,9 @@ from bench.earlier_release import CURRENT, make_environment, take_turns
 from bench.replay.inputs import MAX_BATCH, PARTITIONS, Input, fill
 from bench.replay.measured import Run, Watch
 from bench.search.results import TIMELINE_RELEASE, WAYS, SearchResults, TimelineResults, describe_runs, list_misses
-from tests.integration.support.shared_api_server import start_shared_api_server
-from tests.integration.support.users import own_cluster
-from tests.support.kafka import KafkaCluster, start_cluster
+from harness.integration.shared_api_server import start_shared_api_server
+from harness.integration.users import own_cluster
+from harness.servers.kafka import KafkaCluster, start_cluster
 
 ROOT: Final = Path(__file__).parents[2]
 RESULTS: Final = ROOT / "bench" / "results" / "search.json"

@@ -12,7 +12,7 @@ from rich.table import Table
 
 from bench.earlier_release import CURRENT, SLOWDOWN_GOAL
 from bench.replay.measured import Run
-from e2e.support.releases import THIRD
+from harness.scenarios.releases import THIRD
 
 TIMELINE_RELEASE: Final = THIRD
 WAYS: Final = ("config", "user")

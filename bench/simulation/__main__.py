@@ -24,9 +24,9 @@ from bench.simulation import histories, scale
 from bench.simulation.histories import ROOT
 from bench.simulation.known_defects import DEAD_LETTER_SYMPTOMS, SYMPTOMS
 from bench.simulation.rediscovery import rediscover
-from e2e.support.releases import FIFTH, THIRD
-from tests.simulation.coverage.fields import list_fields
-from tests.simulation.coverage.pairs import list_pairs
+from harness.scenarios.releases import FIFTH, THIRD
+from harness.simulation.coverage.fields import list_fields
+from harness.simulation.coverage.pairs import list_pairs
 
 RESULTS: Final = ROOT / "bench" / "results" / "simulation.json"
 AT_LEAST: Final = {
@@ -61,13 +61,13 @@ def _list_figures(total: Mapping[str, Any]) -> dict[str, float]:
 
 def _measure_fields(_: argparse.Namespace) -> Part:
     """Show again for each field that a check depends on it. This rewrites ``drawn.tsv``."""
-    undrawn, fields = histories.run_module("tests.simulation.coverage", ["--verify"]), len(list_fields())
+    undrawn, fields = histories.run_module("harness.simulation.coverage", ["--verify"]), len(list_fields())
     return {"fields_drawn": round(1 - len(undrawn) / fields, 3)}, {"fields": fields, "not_drawn": undrawn}
 
 
 def _count_rediscovered(_: argparse.Namespace) -> Part:
     """These histories were recorded once, before the defects were fixed."""
-    files = sorted((ROOT / "tests" / "simulation" / "rediscovered").glob("*.json"))
+    files = sorted((ROOT / "harness" / "simulation" / "rediscovered").glob("*.json"))
     entries = [entry for file in files for entry in json.loads(file.read_text())]
     seeds = {entry["finding"]: f"{entry['theme']}:{entry['seed']} at {entry['simulation']}" for entry in entries}
     return {"findings_rediscovered": len(seeds)}, {"package": "ebd9779a", "seeds": dict(sorted(seeds.items()))}

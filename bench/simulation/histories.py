@@ -46,7 +46,7 @@ class HistorySeries:
     first_seed: int
     seeds_per_process: int
     arguments: Sequence[str]
-    """The arguments for ``python -m tests.simulation``."""
+    """The arguments for ``python -m harness.simulation``."""
 
     def read_total(self, options: argparse.Namespace) -> dict[str, Any]:
         """The counts and failures that earlier runs have stored."""
@@ -90,7 +90,7 @@ class HistorySeries:
             yield from filter(None, pool.map(draw_in_time, pieces))
 
     def _draw(self, seeds: Sequence[int]) -> Any:
-        result = run_module("tests.simulation", ["--json", *self.arguments, "--seed", *seeds])
+        result = run_module("harness.simulation", ["--json", *self.arguments, "--seed", *seeds])
         for check, failed in result["violations"].items():
             print(f"{check}: {' '.join(failed)}", flush=True)
         return result

@@ -16,9 +16,9 @@ from unittest.mock import patch
 
 from bench.earlier_release import select_code
 from bench.simulation.histories import run_module
-from tests.simulation.history import draw
-from tests.simulation.launch import prepare_process
-from tests.simulation.simulation import Simulation
+from harness.simulation.history import draw
+from harness.simulation.launch import prepare_process
+from harness.simulation.simulation import Simulation
 
 _MOST_HISTORIES: Final = 100
 """The largest number of histories for each theme."""

@@ -18,14 +18,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from bench.step_timer import OperatorStepTimer
+from harness.simulated_engine.world import make_context
+from harness.simulation.kafka import Kafka, Network, NewRecord
+from harness.simulation.kubernetes import ApiServer
 from sluice.api.objects import Key
 from sluice.engine.replay.reconciler import ReplayJobReconciler
 from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.journal.ledger import TOPIC, LedgerEntry, LedgerState
 from sluice.kafka.admin.client import KafkaAdmin
-from tests.simulation.kafka import Kafka, Network, NewRecord
-from tests.simulation.kubernetes import ApiServer
-from tests.unit.engine.world import make_context
 
 TOPICS: Final = 100
 PARTITIONS: Final = 100

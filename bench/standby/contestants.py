@@ -13,19 +13,19 @@ from typing import Final
 from bench.common import JVM
 from bench.replay import peers
 from bench.replay.inputs import MAX_BATCH, PARTITIONS
-from e2e.cluster.embedded import control_plane
-from e2e.support import kafka as clients
-from e2e.support.cluster import numbered
+from harness.integration.regions import USER, Regions, open_regions
+from harness.integration.replay import wait_for_leaders
+from harness.integration.waiting import eventually
+from harness.local_kubernetes.embedded import control_plane
+from harness.processes.lifecycle import Process
+from harness.scenarios import kafka as clients
+from harness.scenarios.cluster import numbered
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.object_store import S3Server, start_s3
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import NewTopic, TopicPartition
-from tests.integration.support.regions import USER, Regions, open_regions
-from tests.integration.support.replay import wait_for_leaders
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.object_store import S3Server, start_s3
-from tests.support.processes import Process
 
 SLUICE: Final = "sluice"
 DEFAULT_PEER: Final = "mirrormaker"

@@ -15,8 +15,8 @@ from confluent_kafka import TopicPartition as ClientPartition
 from bench.replay.inputs import PARTITIONS, WHOLE, fill
 from bench.replay.measured import Watch
 from bench.standby.contestants import TOPIC, RunningCopy, configure_client
-from e2e.support import kafka as clients
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import kafka as clients
+from harness.waiting import PATIENCE
 from sluice.plan.kafka_types import TopicPartition
 
 _RECORD_BYTES: Final = 1000

@@ -17,7 +17,7 @@ from bench.common import keep_part
 from bench.simulation import histories
 from bench.simulation.rediscovery import Symptom, rediscover
 from bench.standby.results import AT_LEAST, list_missed
-from e2e.support.releases import FIFTH, FOURTH
+from harness.scenarios.releases import FIFTH, FOURTH
 
 _RESULTS: Final = histories.ROOT / "bench" / "results" / "standby.json"
 _SERIES: Final = histories.HistorySeries(3_000_001, 20, ("--theme", "standby"))

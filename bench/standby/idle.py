@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 
 from bench.archive.counting_relay import BilledRequest, CountingRelay
 from bench.standby.contestants import TOPIC, SharedServers, open_primary
-from tests.support.object_store import S3Access
-from tests.support.processes import free_port
+from harness.processes.lifecycle import free_port
+from harness.servers.object_store import S3Access
 
 
 async def measure_idle_standby(servers: SharedServers, seconds: float) -> dict[str, Any]:

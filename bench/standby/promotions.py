@@ -18,9 +18,9 @@ from bench.standby.contestants import (
     configure_client,
     open_primary,
 )
-from e2e.support import kafka as clients
-from e2e.support.region_clients import RegionClients, count_violations, measure_gap
-from tests.integration.support.regions import Region, Regions
+from harness.integration.regions import Region, Regions
+from harness.scenarios import kafka as clients
+from harness.scenarios.region_clients import RegionClients, count_violations, measure_gap
 
 _VICTIMS: Final = ("primary's operator", "standby's operator", "writer", "worker", "nothing")
 _LOAD_SECONDS: Final = (15.0, 25.0)

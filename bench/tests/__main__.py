@@ -21,9 +21,9 @@ from typing import Any, Final
 
 from bench.common import keep_part
 from bench.tests.results import SUM, record_suite
-from hack.cache import ROOT
 from hack.run_suites import TIMES, cluster_runs
 from hack.suites import EVERY_SUITE
+from harness.builds.cache import ROOT
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "tests.json"
 _OF_THIS_MAKE: Final = ("SLUICE_BEGUN", "MAKEFLAGS", "MAKELEVEL", "VENV")

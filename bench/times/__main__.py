@@ -16,8 +16,8 @@ from typing import Final
 
 from bench.common import keep_part
 from bench.times import on_kubernetes, stalls
-from e2e.support.environment import USUAL_IMAGES, prepare
-from e2e.support.teardown import POOLS
+from harness.scenarios.environment import USUAL_IMAGES, prepare
+from harness.scenarios.teardown import POOLS
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "times.json"
 PROMISED: Final = {"namespace_deletion_s": 60, "revocation_s": 10, "longest_step_ms": 500}

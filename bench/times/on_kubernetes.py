@@ -7,13 +7,13 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from e2e.support import objects
-from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import Environment
-from e2e.support.kubectl import Kubectl
-from e2e.support.replays import begin_slow_replay
-from e2e.support.teardown import fill_namespace
-from e2e.support.waiting import PATIENCE
+from harness.scenarios import objects
+from harness.scenarios.cluster import KafkaCluster
+from harness.scenarios.environment import Environment
+from harness.scenarios.kubectl import Kubectl
+from harness.scenarios.replays import begin_slow_replay
+from harness.scenarios.teardown import fill_namespace
+from harness.waiting import PATIENCE
 
 
 @contextmanager

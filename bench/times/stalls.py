@@ -11,9 +11,9 @@ from collections.abc import AsyncIterator
 from contextlib import ExitStack, asynccontextmanager
 
 from bench.step_timer import OperatorStepTimer
+from harness.simulated_engine.large_workloads import WORKLOADS, Workload
+from harness.simulated_engine.patches import UNTIL_TEST_ENDS
 from sluice.engine.runtime.python_gc import freeze_heap
-from tests.unit.engine.runtime.large_workloads import WORKLOADS, Workload
-from tests.unit.patches import UNTIL_TEST_ENDS
 
 
 @asynccontextmanager

@@ -12,10 +12,17 @@ from pathlib import Path
 from typing import Final
 
 from bench.applications.streams import BY_TEAM, build_class_path
-from e2e.moving.pods import JAVA, JAVA_WITH_KAFKA, KAFKA_JARS, render_deployment, render_pod_spec, render_properties
-from e2e.moving.strimzi_stand_in import BOOTSTRAP, CLUSTER
-from e2e.support.kubectl import Body, Kubectl
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.scenarios.kubectl import Body, Kubectl
+from harness.strimzi.pods import (
+    JAVA,
+    JAVA_WITH_KAFKA,
+    KAFKA_JARS,
+    render_deployment,
+    render_pod_spec,
+    render_properties,
+)
+from harness.strimzi.strimzi_stand_in import BOOTSTRAP, CLUSTER
+from harness.waiting import PATIENCE, wait_until
 
 WEBSITE: Final = "website"
 BILLING: Final = "billing"

@@ -6,10 +6,10 @@ from collections import Counter
 from typing import Final
 
 from e2e.moving.applications import ROUTES, TeamApplications
-from e2e.moving.strimzi_stand_in import CLUSTER
-from e2e.support import kafka
-from e2e.support.kubectl import Kubectl
-from e2e.support.waiting import wait_until
+from harness.scenarios import kafka
+from harness.scenarios.kubectl import Kubectl
+from harness.strimzi.strimzi_stand_in import CLUSTER
+from harness.waiting import wait_until
 
 _USERS: Final = 20
 _TEAMS: Final = 7

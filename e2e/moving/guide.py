@@ -11,12 +11,12 @@ from typing import Final
 
 import yaml
 
-from e2e.support.kubectl import SCRIPTS, Body, Kubectl
-from e2e.support.object_store import DeployedS3
-from e2e.support.waiting import PATIENCE
+from harness.manual import guides
+from harness.manual.docs import ROOT, blocks
+from harness.scenarios.kubectl import SCRIPTS, Body, Kubectl
+from harness.scenarios.object_store import DeployedS3
+from harness.waiting import PATIENCE
 from sluice.archive.keys.root_keys import compute_fingerprint
-from tests.integration.support import guides
-from tests.support.docs import ROOT, blocks
 
 _PAGE: Final = "move-in.md"
 

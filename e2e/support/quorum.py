@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from kafka import KafkaAdminClient
 from kafka.errors import KafkaError
 
-from e2e.support.kafka import Config
-from e2e.support.waiting import wait_until
+from harness.scenarios.kafka import Config
+from harness.waiting import wait_until
 from sluice.tls_trust import create_client_context
 
 

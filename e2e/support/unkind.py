@@ -10,10 +10,11 @@ from ipaddress import ip_network
 from pathlib import Path
 from typing import Final
 
-from e2e.support import injector, objects
-from e2e.support.environment import image_names
-from e2e.support.kubectl import Body, Kubectl, documents
-from e2e.support.waiting import PATIENCE, wait_until
+from e2e.support import injector
+from harness.scenarios import objects
+from harness.scenarios.environment import image_names
+from harness.scenarios.kubectl import Body, Kubectl, documents
+from harness.waiting import PATIENCE, wait_until
 from sluice.kube.pki import issue_certificate, make_authority
 
 OTHER_GROUP: Final = "eventing.example.com"

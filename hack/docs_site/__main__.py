@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import sys
 
-from hack.cache import ROOT
 from hack.docs_site.build import add_mermaid, build_site
 from hack.docs_site.pages import ManualError
+from harness.builds.cache import ROOT
 
 
 def main() -> None:

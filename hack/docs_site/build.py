@@ -12,9 +12,9 @@ from typing import Final
 
 import yaml
 
-from hack.cache import ROOT, cached_state
 from hack.docs_site.navigation import derive_navigation
 from hack.docs_site.pages import MERMAID_SCRIPT, ManualError, PageWriter, read_pages
+from harness.builds.cache import ROOT, cached_state
 
 _HERE: Final = Path(__file__).parent
 _LOGO: Final = ROOT / "operator" / "sluice" / "cli" / "dashboard" / "page" / "logo.svg"

@@ -1,7 +1,7 @@
 """The one place where the versions of Kafka that Sluice runs are named.
 
 ``broker_image/`` builds an image for each; the CRD's rule for ``spec.version`` is generated from here. The version of
-Kubernetes of the embedded test cluster is named in ``e2e/cluster/embedded/kubernetes/go.mod``.
+Kubernetes of the embedded test cluster is named in ``harness/local_kubernetes/embedded/kubernetes/go.mod``.
 """
 
 from collections.abc import Mapping

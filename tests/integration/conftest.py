@@ -12,17 +12,17 @@ from kafka import KafkaAdminClient
 from xdist.remote import Producer
 from xdist.scheduler import LoadScopeScheduling
 
+from harness.integration.replay_world import guarded_broker, guarded_world
+from harness.integration.shared_api_server import clean_up_api_servers, start_shared_api_server
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.object_store import AzuriteServer, S3Access, S3Server, start_azurite, start_minio, start_s3
+from harness.servers.shared_brokers import PAUSABLE, list_awake_brokers, shared
+from harness.servers.vault import VaultServer, start_vault
 from tests.integration.support.broker_leftovers import expect_same_settings
 from tests.integration.support.patience import patient as patient
-from tests.integration.support.replay_world import guarded_broker, guarded_world
-from tests.integration.support.shared_api_server import clean_up_api_servers, start_shared_api_server
-from tests.integration.support.world import World, open_world
 from tests.support.costs import pytest_runtest_makereport as pytest_runtest_makereport
 from tests.support.costs import pytest_terminal_summary as pytest_terminal_summary
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.object_store import AzuriteServer, S3Access, S3Server, start_azurite, start_minio, start_s3
-from tests.support.shared_brokers import PAUSABLE, list_awake_brokers, shared
-from tests.support.vault import VaultServer, start_vault
 
 TOGETHER: Final = {
     "replay workers": (

@@ -12,7 +12,7 @@ from typing import Final
 
 import pytest
 
-from e2e.support.checker import noted
+from harness.replay_checks.checker import noted
 
 FILE: Final = "SLUICE_TEST_CHECKS"
 _PROPERTY: Final = "check of a replay"

@@ -3,7 +3,7 @@
 import base64
 import struct
 
-from tests.simulation.kafka.groups import Commit
+from harness.simulation.kafka.groups import Commit
 
 
 def encode_streams_metadata(time_ms, processors=None, version=2):

@@ -10,7 +10,7 @@ from typing import Final
 
 import pytest
 
-from hack.process_status import list_processes
+from harness.processes.process_status import list_processes
 
 SHOWN: Final = 20
 _PROPERTY: Final = "CPU seconds, and seconds"

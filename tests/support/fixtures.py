@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.shared_brokers import PAUSABLE, shared
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.shared_brokers import PAUSABLE, shared
 
 
 @pytest.fixture(scope="session")

@@ -6,11 +6,11 @@ commits' times. Hashes link commits only within a block of 64, so the archive ca
 
 from __future__ import annotations
 
+from harness.simulation.archive_builder import START_MS, ArchiveBuilder
 from sluice.archive.format.chain import FAN_OUT, commit_name, digest_of
 from sluice.archive.format.documents import encode_commit
 from sluice.archive.format.summaries import ArchivedTopic, ChunkRun, CommitSummary, PartitionSummary, encode_summary
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, Chunk, KeyId, Pack, PartitionId
-from tests.support.archives import START_MS, ArchiveBuilder
 
 YEAR_COMMITS = 365 * 24 * 360
 TOPIC_ID, RECORDS, INTERVAL_MS = "orders-id", 50, 10_000

@@ -14,11 +14,11 @@ from typing import Any, Final
 from kafka.protocol.admin import CreateTopicsRequest, IncrementalAlterConfigsRequest
 from kafka.protocol.api_key import ApiKey
 
-from tests.simulation.kafka.errors import CODES
-from tests.simulation.kafka.wire import find_response_class
-from tests.support.kafka import KafkaCluster
-from tests.support.processes import free_port
-from tests.support.relay import Relay
+from harness.processes.lifecycle import free_port
+from harness.servers.kafka import KafkaCluster
+from harness.servers.relay import Relay
+from harness.simulation.kafka.errors import CODES
+from harness.simulation.kafka.wire import find_response_class
 
 OWN_TOPICS: Final = ("sluice-replay-ledger", "sluice-replay-audit", "sluice-group-snapshots", "sluice-probe")
 _INT: Final = struct.Struct(">i")

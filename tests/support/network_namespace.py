@@ -13,8 +13,8 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
-from tests.support.processes import Process, server_listens
-from tests.support.relay import Relay
+from harness.processes.lifecycle import Process, server_listens
+from harness.servers.relay import Relay
 
 _SIOCSIFFLAGS: Final = 0x8914
 _IFF_UP: Final = 1

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import subprocess
 
-from e2e.cluster.embedded import binaries
-from tests.support.helm import CHART
+from harness.chart.helm import CHART
+from harness.local_kubernetes.embedded import binaries
 
 RULES = CHART / "rules" / "alerts.yaml"
 

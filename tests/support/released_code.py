@@ -21,7 +21,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.releases import FOURTH, PREVIOUS, find_release_code, is_known
+from harness.scenarios.releases import FOURTH, PREVIOUS, find_release_code, is_known
 
 OF_OTHER_REGIONS = (FOURTH, PREVIOUS)
 """The oldest and the newest release that a standby in another region may still run."""

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
+from harness.simulation.bucket import make_root_key
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import ObjectStore
 from sluice.plan.archive.amendments import NewTimeline
@@ -15,7 +16,6 @@ from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.process import ArchiveWriter
 from sluice.worker.assignment import KafkaAccess
-from tests.simulation.bucket import make_root_key
 
 _DAY_MS = 86_400_000
 

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.provider import choose
-from hack.cache import ROOT
 from hack.phases import FAILING
 from hack.suites import BY_NAME, SKIPS, names_test
+from harness.builds.cache import ROOT
+from harness.local_kubernetes.provider import choose
 
 _HOLDS_HERE = {
     "without root": lambda: os.geteuid() != 0,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.patches import UNTIL_TEST_ENDS
+from harness.simulated_engine.patches import UNTIL_TEST_ENDS
 
 
 @pytest.fixture(autouse=True)

@@ -3,7 +3,7 @@
 import re
 from collections import defaultdict
 
-from tests.support.docs import ROOT
+from harness.manual.docs import ROOT
 
 PACKAGE = ROOT / "operator" / "sluice"
 RELEASED_TWICE = {"Cause": ["api/backpressure.py", "api/keys.py"]}
@@ -26,6 +26,6 @@ def test_each_level_of_tests_has_one_harness() -> None:
         for file in sorted((ROOT / folder).rglob("*.py"))
         for name in harness.findall(file.read_text(encoding="utf-8"))
     ]
-    assert found == [("tests/integration/support/world.py", "World"), ("tests/unit/engine/world.py", "World")], (
+    assert found == [("harness/integration/world.py", "World"), ("harness/simulated_engine/world.py", "World")], (
         "use the level's World, and add functions that take it"
     )

@@ -6,7 +6,7 @@ import tokenize
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.support.docs import ROOT
+from harness.manual.docs import ROOT
 
 CLAUSE = re.compile(r'^\s*"""(What|Whatever|How|Who|Whoever|Whom|Whose|Where|When|Which|Why)\b')
 PACKAGE = ROOT / "operator" / "sluice"

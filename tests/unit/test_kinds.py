@@ -2,7 +2,7 @@
 
 import pytest
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 from sluice.api.objects import KINDS
 from sluice.cli.main import app
 from sluice.cli.usage_errors_and_suggestions import _TYPES
@@ -37,5 +37,5 @@ def test_a_kinds_group_of_commands_knows_its_type_for_kubectl():
 
 
 def test_the_simulation_has_a_subject_for_every_kind():
-    texts = [file.read_text() for file in (ROOT / "tests/simulation/subjects").rglob("*.py")]
+    texts = [file.read_text() for file in (ROOT / "harness/simulation/subjects").rglob("*.py")]
     assert [kind for kind in KINDS if not any(f'"{kind}"' in text for text in texts)] == []

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from functools import cache
 from importlib import metadata
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 
 PACKAGE = ROOT / "operator" / "sluice"
 OF_NAMED_TUPLES_AND_ENUMS = {"_asdict", "_field_defaults", "_fields", "_make", "_replace", "_value_"}

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from tests.support.docs import ROOT
+from harness.manual.docs import ROOT
 
 FOLDERS = ("tests", "e2e", "bench", "hack", "demo")
 TEST_MODULE = re.compile(r"(tests\.|e2e\.|\.)(\w+\.|\.)*test_\w+")

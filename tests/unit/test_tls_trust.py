@@ -9,13 +9,13 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from kubernetes.aio.client.configuration import Configuration
 
+from harness.tls.certificates import CertificateAuthority
 from sluice.archive.store.interface import build_tls_context
 from sluice.handlers import startup
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.connections import KubeConnections
 from sluice.observability.trace_sender import SpanSender
 from sluice.observability.tracing import FinishedSpan
-from tests.support.certificates import CertificateAuthority
 
 CA = CertificateAuthority("company")
 OTHER_CA = CertificateAuthority("other")

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from tests.support.docs import ROOT
+from harness.manual.docs import ROOT
 
 PACKAGE = ROOT / "operator" / "sluice"
 WIDE = 6

@@ -29,11 +29,11 @@ runs:
         node-version: "26"
     - uses: actions/setup-go@v5
       with:
-        go-version-file: e2e/cluster/embedded/pause/go.mod # the newest that one of them asks for
-        cache-dependency-path: e2e/cluster/embedded/*/go.sum
+        go-version-file: harness/local_kubernetes/embedded/pause/go.mod # the newest that one of them asks for
+        cache-dependency-path: harness/local_kubernetes/embedded/*/go.sum
     - uses: actions/cache/restore@v4
       id: cache
       with:
         path: ~/.cache/sluice
-        key: sluice-${{ runner.os }}-${{ hashFiles('e2e/cluster/**/go.sum', 'broker_image/pom.xml', 'requirements.lock') }}
+        key: sluice-${{ runner.os }}-${{ hashFiles('harness/local_kubernetes/**/go.sum', 'broker_image/pom.xml', 'requirements.lock') }}
         restore-keys: sluice-${{ runner.os }}-

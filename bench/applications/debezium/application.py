@@ -14,11 +14,11 @@ from bench.applications.debezium.postgres import HOST, USER, Postgres, run_postg
 from bench.applications.debezium.rows import compare_rows
 from bench.applications.debezium.worker import ConnectWorker
 from bench.applications.guide_settings import read_guide_settings
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.integration.regions import ARCHIVE, Region
+from harness.local_kubernetes.embedded import binaries
+from harness.processes.lifecycle import Process
+from harness.waiting import PATIENCE, wait_until
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.regions import ARCHIVE, Region
-from tests.support.processes import Process
 
 _TOPIC: Final = "sales.public.orders"
 _SOURCE: Final = "/connectors/orders-source"

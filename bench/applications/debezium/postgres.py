@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from e2e.support.waiting import wait_until
-from hack.cache import ROOT
-from tests.support.processes import Process, free_port
+from harness.builds.cache import ROOT
+from harness.processes.lifecycle import Process, free_port
+from harness.waiting import wait_until
 
 HOST: Final = "127.0.0.1"
 USER: Final = "bench"

@@ -10,10 +10,10 @@ from urllib.request import Request, urlopen
 
 from bench.applications.guide_settings import read_guide_settings
 from bench.replay.peers import MIRRORMAKER, connect_jars
-from e2e.support.waiting import PATIENCE, wait_until
-from hack.jars import resolved
-from tests.support.kafka import LOG4J
-from tests.support.processes import Process, free_port
+from harness.builds.jars import resolved
+from harness.processes.lifecycle import Process, free_port
+from harness.servers.kafka import LOG4J
+from harness.waiting import PATIENCE, wait_until
 
 _HERE: Final = Path(__file__).parent
 _PLUGINS: Final = {

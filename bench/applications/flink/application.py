@@ -16,10 +16,10 @@ from confluent_kafka import Producer
 from bench.applications.application import EXAMPLES, Application, Comparison, Recovery, read_user_secret
 from bench.applications.flink.job import FlinkJob
 from bench.applications.flink.numbers import compare_numbers
-from e2e.support import kafka as clients
-from e2e.support.waiting import PATIENCE
-from tests.integration.support.regions import Region
-from tests.integration.support.waiting import eventually
+from harness.integration.regions import Region
+from harness.integration.waiting import eventually
+from harness.scenarios import kafka as clients
+from harness.waiting import PATIENCE
 
 _GROUP: Final = "number-visits"
 _INPUT: Final = "visits"

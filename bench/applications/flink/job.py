@@ -11,11 +11,11 @@ from typing import Any, Final
 from urllib.request import Request, urlopen
 
 from bench.applications.guide_settings import read_guide_settings
-from e2e.support.waiting import PATIENCE, wait_until
-from hack.cache import cached_state
-from hack.jars import resolved
+from harness.builds.cache import cached_state
+from harness.builds.jars import resolved
+from harness.processes.lifecycle import Process, free_port
+from harness.waiting import PATIENCE, wait_until
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.support.processes import Process, free_port
 
 _HERE: Final = Path(__file__).parent
 _JVM: Final = (

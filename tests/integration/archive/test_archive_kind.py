@@ -11,19 +11,19 @@ from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+from harness.integration.replay import fill, make_topic, outcome
+from harness.integration.replay_world import acls
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
+from harness.servers.object_store import S3Server
+from harness.servers.vault import VaultServer
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.archive.writer import ARCHIVE_WORKERS, writer_group
 from sluice.engine.runtime.errors import UserError
 from sluice.plan.archive.commits import RestorePoint
-from tests.integration.support.replay import fill, make_topic, outcome
-from tests.integration.support.replay_world import acls
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
-from tests.support.object_store import S3Server
-from tests.support.vault import VaultServer
 
 
 @asynccontextmanager
@@ -42,7 +42,7 @@ async def run_job(here: World, noun: str, folder: Path) -> AsyncIterator[subproc
             for file, text in found["data"].items():
                 (folder / volume["name"] / file).write_bytes(b64decode(text) if is_secret else text.encode())
     arguments = [f"{folder}{word}" if word.startswith("/") else word for word in pod["containers"][0]["command"][1:]]
-    command = [sys.executable, "-m", "tests.integration.support.sluice_command", *arguments]
+    command = [sys.executable, "-m", "harness.integration.sluice_command", *arguments]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:  # noqa: ASYNC220 - it doesn't wait
         try:
             yield process

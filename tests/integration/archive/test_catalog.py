@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from harness.simulation.archive_builder import ArchiveBuilder, read_archived
 from sluice.archive.format.chain import commit_name
 from sluice.archive.store.interface import DAY_MS, BucketAddress, BucketLock, open_store
 from sluice.archive.upkeep.verify import verify_archive
-from tests.support.archives import ArchiveBuilder, read_archived
 
 
 async def test_a_locked_archive_is_read_completely_after_its_objects_were_hidden_and_overwritten(s3):

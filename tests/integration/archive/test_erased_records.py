@@ -6,6 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from harness.servers.object_store import S3Server
+from harness.servers.vault import VaultServer
+from harness.simulation.archive_builder import START_MS, ArchiveBuilder, can_open_anywhere, read_archived
 from sluice.archive.errors import ObjectLockedError
 from sluice.archive.format.chain import commit_name
 from sluice.archive.keys.root_keys import VaultAddress, VaultRootKey
@@ -18,9 +21,6 @@ from sluice.archive.upkeep.maintenance import run_task
 from sluice.archive.upkeep.object_lock_extension import lock_commits
 from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry
-from tests.support.archives import START_MS, ArchiveBuilder, can_open_anywhere, read_archived
-from tests.support.object_store import S3Server
-from tests.support.vault import VaultServer
 
 LOCK = BucketLock("Compliance", DAY_MS)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from bench.archive.faults import ArchiveFault, run_faults
-from tests.support.object_store import S3Server
+from harness.servers.object_store import S3Server
 
 
 def test_records_and_groups_are_restored_exactly_after_each_kind_of_fault_in_archiving_and_restoring(

@@ -12,8 +12,13 @@ from typing import NamedTuple
 
 import pytest
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.archive_checks.copy_script import COMMAND_STARTS, parse_loop, play_loop, read_copy_script
+from harness.local_kubernetes.embedded import binaries
+from harness.servers.object_store import S3Server
+from harness.simulated_engine.patches import UNTIL_TEST_ENDS
+from harness.simulation.archive_builder import ArchiveBuilder, read_archived
+from harness.simulation.bucket import MemoryBucket, make_root_key
+from harness.waiting import PATIENCE
 from sluice.archive.format.chain import FAN_OUT
 from sluice.archive.keys.root_keys import SecretRootKey
 from sluice.archive.repository import ArchiveRepository
@@ -25,14 +30,9 @@ from sluice.archive.upkeep.replaced_objects import ReplacedCopies, delete_replac
 from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import PartitionId
-from tests.simulation.bucket import MemoryBucket, make_root_key
-from tests.support.archives import ArchiveBuilder, read_archived
-from tests.support.copy_script import COMMAND_STARTS, parse_loop, play_loop, read_copy_script
-from tests.support.object_store import S3Server
 from tests.unit.engine.restore.incomplete_copies import allow, write
 from tests.unit.engine.restore.restores import advance, lose_everything, story
 from tests.unit.engine.restore.small_restores import count_up, read_values
-from tests.unit.patches import UNTIL_TEST_ENDS
 
 EARLY_COMMITS = FAN_OUT + 6
 BEFORE_THE_STORIES_MS = 1_772_366_400_000

@@ -8,11 +8,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+from harness.servers.object_store import S3Server
+from harness.servers.vault import VaultServer
+from harness.simulation.archive_builder import ArchiveBuilder
 from sluice.archive.keys.root_keys import VaultAddress, VaultRootKey
 from sluice.archive.store.interface import BucketAddress, open_store
-from tests.support.archives import ArchiveBuilder
-from tests.support.object_store import S3Server
-from tests.support.vault import VaultServer
 
 SLUICE = str(Path(sys.executable).with_name("sluice"))
 

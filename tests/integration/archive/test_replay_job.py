@@ -9,7 +9,14 @@ from pathlib import Path
 from kafka import KafkaAdminClient
 from kafka.structs import TopicPartition as KafkaPlace
 
-from e2e.support.checker import check
+from harness.integration.replay import fill, outcome, read_back, records, transaction, until_moved
+from harness.integration.replay_world import job_of, pod, reach_phase, started, topics
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.replay_checks.checker import check
+from harness.servers.kafka import KafkaCluster
+from harness.servers.object_store import S3Server
+from harness.simulation.filled_archive import FilledArchive, NewChunk, read_as_chunks, replace_file
 from sluice.api.objects import Key
 from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.kafka.errors import KafkaUnreachableError
@@ -18,13 +25,6 @@ from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.kafka_source import KafkaSource
-from tests.integration.support.replay import fill, outcome, read_back, records, transaction, until_moved
-from tests.integration.support.replay_world import job_of, pod, reach_phase, started, topics
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.filled_archive import FilledArchive, NewChunk, read_as_chunks, replace_file
-from tests.support.kafka import KafkaCluster
-from tests.support.object_store import S3Server
 
 END = 3042
 

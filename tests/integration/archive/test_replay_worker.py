@@ -10,7 +10,24 @@ from pathlib import Path
 from kafka import KafkaAdminClient
 from kafka.structs import TopicPartition as KafkaPlace
 
-from e2e.support.checker import check
+from harness.integration.replay import (
+    JANUARY_2013,
+    Replay,
+    fill,
+    killed_midway,
+    make_replay,
+    make_topic,
+    on_kafka,
+    read_back,
+    records,
+    transaction,
+)
+from harness.integration.waiting import eventually, eventually_equals
+from harness.replay_checks.checker import check
+from harness.servers.kafka import KafkaCluster
+from harness.servers.object_store import S3Server
+from harness.simulation.bucket import make_root_key
+from harness.simulation.filled_archive import FilledArchive, read_as_chunks
 from sluice.archive.reading.replay_read_grants import WantedRanges, build_grant
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import BucketAddress, open_store
@@ -29,23 +46,6 @@ from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.rate import Rates
 from sluice.worker.process import Worker
 from sluice.worker.selection.record_rules import RecordRules, ValueRule
-from tests.integration.support.replay import (
-    JANUARY_2013,
-    Replay,
-    fill,
-    killed_midway,
-    make_replay,
-    make_topic,
-    on_kafka,
-    read_back,
-    records,
-    transaction,
-)
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.simulation.bucket import make_root_key
-from tests.support.filled_archive import FilledArchive, read_as_chunks
-from tests.support.kafka import KafkaCluster
-from tests.support.object_store import S3Server
 
 SEAM = 3210
 

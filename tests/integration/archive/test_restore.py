@@ -12,7 +12,14 @@ import pytest
 from confluent_kafka import Consumer
 from confluent_kafka import TopicPartition as ClientPlace
 
-from e2e.support.checker import check
+from harness.integration.replay import fill, make_topic, read_back, records, transaction, write_secret
+from harness.integration.replay_world import guarded_broker, guarded_world, job_of, pod
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World, open_world
+from harness.replay_checks.checker import check
+from harness.servers.kafka import KafkaCluster
+from harness.servers.object_store import S3Server
+from harness.simulation.bucket import make_root_key
 from sluice.api.base import API_VERSION, ClusterReference
 from sluice.api.reasons import Reason
 from sluice.archive.store.interface import BucketAddress, open_store
@@ -28,14 +35,7 @@ from sluice.plan.cluster.readiness import ClusterReadiness
 from sluice.plan.hold.deny_acls import topic_deny_acls
 from sluice.plan.kafka_types import TopicPartition
 from tests.integration.support.clusters import apply_cluster, ready_condition, reconcile_cluster
-from tests.integration.support.replay import fill, make_topic, read_back, records, transaction, write_secret
-from tests.integration.support.replay_world import guarded_broker, guarded_world, job_of, pod
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World, open_world
-from tests.simulation.bucket import make_root_key
 from tests.support.commit_metadata import encode_streams_metadata
-from tests.support.kafka import KafkaCluster
-from tests.support.object_store import S3Server
 from tests.support.restore_points import take_point
 
 RESTORE = {"restoreFrom": {"archive": {"name": "main"}, "parallelism": 2}}

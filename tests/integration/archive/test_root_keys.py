@@ -7,11 +7,11 @@ from urllib.error import HTTPError
 
 import pytest
 
+from harness.servers.vault import VaultServer
+from harness.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
 from sluice.archive.errors import ArchiveKeyError
 from sluice.archive.keys.keyrings import Keyrings
 from sluice.archive.keys.root_keys import RootKey, VaultAddress, VaultRootKey
-from tests.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
-from tests.support.vault import VaultServer
 
 KEY = bytes(range(32))
 KEY_MANAGERS = pytest.mark.parametrize("root", ["memory", "vault"], indirect=True)

@@ -13,8 +13,8 @@ from botocore.exceptions import ClientError
 from obstore.exceptions import AlreadyExistsError
 from obstore.store import AzureStore, S3Store
 
-from tests.support.object_store import S3Server
-from tests.support.vault import VaultServer
+from harness.servers.object_store import S3Server
+from harness.servers.vault import VaultServer
 
 
 @pytest.fixture(params=["s3", "azurite"])

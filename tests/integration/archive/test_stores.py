@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from harness.servers.object_store import S3Access, S3Server
+from harness.simulation.bucket import MemoryBucket, make_root_key
 from sluice.archive.errors import (
     BucketRefusedError,
     DamagedArchiveError,
@@ -39,8 +41,6 @@ from sluice.archive.store.interface import (
 )
 from sluice.archive.upkeep.old_packs import check_pack_not_hidden, check_pack_readable
 from sluice.plan.archive.commits import Pack
-from tests.simulation.bucket import MemoryBucket, make_root_key
-from tests.support.object_store import S3Access, S3Server
 
 LOCK = BucketLock("Compliance", DAY_MS)
 WITH_VERSIONS = pytest.mark.parametrize(

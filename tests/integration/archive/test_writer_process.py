@@ -15,7 +15,10 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.integration.replay import fill, make_topic, on_kafka, outcome, producer, read_back, transaction
+from harness.servers.kafka import KafkaCluster
+from harness.servers.object_store import S3Server
+from harness.waiting import PATIENCE, wait_until
 from sluice.kafka.errors import KafkaError
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId
 from sluice.plan.archive.offset_ranges import join_ranges
@@ -25,10 +28,7 @@ from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.process import open_bucket
 from sluice.worker.assignment import KafkaAccess
 from sluice.worker.errors import ExitCode
-from tests.integration.support.replay import fill, make_topic, on_kafka, outcome, producer, read_back, transaction
 from tests.support.archive_writer import ARCHIVE_ID, WrittenArchive, begin_timeline, write_topics
-from tests.support.kafka import KafkaCluster
-from tests.support.object_store import S3Server
 
 
 class WriterProcesses:
@@ -78,7 +78,7 @@ class WriterProcesses:
     def start(self) -> subprocess.Popen[str]:
         files = {"plan": "plan.json", "credentials": "", "topics": "topics", "bucket": "bucket"}
         options = [f"--{option}={self.folder / name}" for option, name in files.items()]
-        command = [sys.executable, "-m", "tests.integration.support.sluice_command", "archive-worker", *options]
+        command = [sys.executable, "-m", "harness.integration.sluice_command", "archive-worker", *options]
         with (self.folder / "log").open("a") as log:
             self.processes.append(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True))
         return self.processes[-1]

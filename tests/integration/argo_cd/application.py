@@ -12,10 +12,10 @@ from typing import Final
 
 import yaml
 
-from e2e.cluster.embedded.api import Api
+from harness.integration.waiting import eventually
+from harness.integration.world import Body, World
+from harness.local_kubernetes.embedded.api import Api
 from tests.integration.argo_cd.installation import ARGO_VERSION, ArgoCd, path_of
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import Body, World
 
 _NAME: Final = "shop"
 _AUTHOR: Final = ("-c", "user.name=Ann", "-c", "user.email=ann@example.com")

@@ -10,21 +10,21 @@ from typing import Final
 
 import pytest
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import Helm
+from harness.integration.admission import admission
+from harness.integration.played_kubelet import PlayedKubelet
+from harness.integration.replica import running_replica
+from harness.integration.served_crds import serve_crds
+from harness.integration.shared_api_server import start_shared_api_server
+from harness.integration.waiting import eventually
+from harness.integration.world import Body, World, create_namespace
+from harness.local_kubernetes.embedded import binaries
+from harness.processes.lifecycle import Process
+from harness.servers.kafka import KafkaCluster, start_cluster
 from tests.integration.argo_cd.application import Application
 from tests.integration.argo_cd.installation import install_argo_cd
-from tests.integration.support.admission import admission
-from tests.integration.support.played_kubelet import PlayedKubelet
-from tests.integration.support.replica import running_replica
-from tests.integration.support.served_crds import serve_crds
-from tests.integration.support.shared_api_server import start_shared_api_server
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import Body, World, create_namespace
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.processes import Process
 
-_OPERATOR: Final = ("tests.integration.support.sluice_command", "operator")
+_OPERATOR: Final = ("harness.integration.sluice_command", "operator")
 _ADMIN: Final = {"username": "admin", "password": "secret"}
 
 

@@ -17,17 +17,17 @@ from urllib.parse import urlsplit
 import yaml
 from kubernetes import config
 
-from e2e.cluster.embedded import binaries
-from e2e.cluster.embedded.api import Api
-from e2e.support.waiting import wait_until
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
+from harness.integration.release import as_service_account
+from harness.integration.waiting import eventually
+from harness.integration.world import Body, World, create_namespace
+from harness.local_kubernetes.embedded import binaries
+from harness.local_kubernetes.embedded.api import Api
+from harness.manual.guides import find_block
+from harness.processes.lifecycle import Process, free_port
+from harness.waiting import wait_until
 from sluice.kube.client import Kube
-from tests.integration.support.guides import find_block
-from tests.integration.support.release import as_service_account
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import Body, World, create_namespace
 from tests.support.network_namespace import NetworkNamespace, open_network_namespace
-from tests.support.processes import Process, free_port
 
 ARGO_VERSION: Final = "argoproj.io/v1alpha1"
 _KINDS: Final = ("Application", "AppProject")

@@ -13,18 +13,18 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support import kafka as clients
-from e2e.support.waiting import PATIENCE
+from harness.integration.replay import KEEP, arrived, fill
+from harness.integration.shared_api_server import wait_for_webhooks
+from harness.integration.users import config_in, logs_in
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import CLUSTER, Body, World
+from harness.scenarios import kafka as clients
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION, REQUESTED_BY
 from sluice.api.objects import Key
 from tests.integration.argo_cd.application import Application, list_health
 from tests.integration.support.commands import sluice
-from tests.integration.support.replay import KEEP, arrived, fill
-from tests.integration.support.shared_api_server import wait_for_webhooks
-from tests.integration.support.users import config_in, logs_in
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import CLUSTER, Body, World
-from tests.support.kafka import KafkaCluster
 
 pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="only root can create the network namespace for Argo CD"),

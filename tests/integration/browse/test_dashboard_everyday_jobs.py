@@ -12,13 +12,7 @@ from typing import Any
 from confluent_kafka import Producer
 from playwright.sync_api import Locator, Page, Route, expect
 
-from e2e.support.flights import MIDNIGHT
-from sluice.api.base import API_VERSION
-from sluice.api.objects import Key, key_of, parse
-from sluice.plan.browse.cluster_view import summarise_cluster
-from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.description.replay import describe_replay
-from tests.integration.support.dashboard_page import (
+from harness.integration.dashboard_page import (
     browse,
     button,
     card,
@@ -28,11 +22,17 @@ from tests.integration.support.dashboard_page import (
     photograph,
     read_spec,
 )
-from tests.integration.support.groups import commit, committed, member, produce, topic
-from tests.integration.support.replay_world import job_of, pod
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.groups import commit, committed, member, produce, topic
+from harness.integration.replay_world import job_of, pod
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.scenarios.flights import MIDNIGHT
+from harness.servers.kafka import KafkaCluster
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Key, key_of, parse
+from sluice.plan.browse.cluster_view import summarise_cluster
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.description.replay import describe_replay
 
 MINUTE = 60_000
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"

@@ -10,13 +10,7 @@ from pathlib import Path
 from confluent_kafka import Producer
 from playwright.sync_api import Locator, Page, expect
 
-from e2e.support import artifacts
-from e2e.support.flights import MIDNIGHT
-from sluice.api.base import API_VERSION
-from sluice.api.objects import Key
-from sluice.plan.hold.release import RELEASED_BY
-from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.dashboard_page import (
+from harness.integration.dashboard_page import (
     browse,
     card,
     expect_no_hidden_columns,
@@ -25,11 +19,17 @@ from tests.integration.support.dashboard_page import (
     photograph,
     wait_until_drawn,
 )
-from tests.integration.support.groups import commit, topic
-from tests.integration.support.replay_world import pod, reach_phase, started
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.groups import commit, topic
+from harness.integration.replay_world import pod, reach_phase, started
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.scenarios import artifacts
+from harness.scenarios.flights import MIDNIGHT
+from harness.servers.kafka import KafkaCluster
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Key
+from sluice.plan.hold.release import RELEASED_BY
+from sluice.plan.kafka_types import TopicPartition
 
 LETTERS = 14
 GARBAGE = (2, 9)

@@ -7,9 +7,7 @@ import re
 
 from playwright.sync_api import Page, expect
 
-from e2e.support.flights import FLIGHTS, HOUR, MIDNIGHT
-from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.dashboard_page import (
+from harness.integration.dashboard_page import (
     browse,
     button,
     card,
@@ -20,9 +18,11 @@ from tests.integration.support.dashboard_page import (
     type_quickly,
     type_slowly,
 )
-from tests.integration.support.groups import commit, committed, member
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.groups import commit, committed, member
+from harness.integration.world import World
+from harness.scenarios.flights import FLIGHTS, HOUR, MIDNIGHT
+from harness.servers.kafka import KafkaCluster
+from sluice.plan.kafka_types import TopicPartition
 
 
 async def test_every_field_of_a_search_is_passed_on_to_its_replay(here: World, guarded: KafkaCluster) -> None:

@@ -13,13 +13,13 @@ from pathlib import Path
 from confluent_kafka import Consumer
 from confluent_kafka import TopicPartition as ClientPartition
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import commit, member, produce, topic
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import key_of, ready_condition
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.groups import commit, member, produce, topic
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster
 
 
 async def run(here: World, line: str, when_waiting: Callable[[], None] = lambda: None) -> tuple[int | None, str]:

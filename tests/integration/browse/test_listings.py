@@ -14,6 +14,10 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner
 
+from harness.integration.groups import commit, member, produce, topic
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
 from sluice.api.base import API_VERSION
 from sluice.browse import listings
 from sluice.browse.listings_sources import ListingSources
@@ -22,10 +26,6 @@ from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, open_sessio
 from sluice.cli.main import app
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.groups import commit, member, produce, topic
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 THEN_MS = 1_357_002_000_000
 

@@ -20,6 +20,9 @@ import confluent_kafka
 import pytest
 from typer.testing import CliRunner, Result
 
+from harness.integration.replay import KEEP, wait_for_leaders
+from harness.integration.waiting import eventually
+from harness.servers.kafka import KafkaCluster
 from sluice.browse import reading
 from sluice.browse.reading import PartitionSpan, read_records, resolve_range
 from sluice.browse.search import SearchSelection, search_topic
@@ -31,9 +34,6 @@ from sluice.plan.group.snapshot import Snapshot, SnapshotCause, make_snapshot_na
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from tests.integration.support import raw_producer
 from tests.integration.support.raw_producer import Batch
-from tests.integration.support.replay import KEEP, wait_for_leaders
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import KafkaCluster
 
 FEBRUARY = 1_359_676_800_000
 MINUTE = 60_000
@@ -134,7 +134,7 @@ async def test_a_search_without_matches_reports_the_topics_range_of_times_and_of
 
 async def test_a_terminal_shows_a_progress_bar_that_the_last_line_replaces(searched: Searched) -> None:
     ours, theirs = pty.openpty()
-    command = [sys.executable, "-m", "tests.integration.support.sluice_command", *searched.command("--count")]
+    command = [sys.executable, "-m", "harness.integration.sluice_command", *searched.command("--count")]
     process = await asyncio.create_subprocess_exec(*command, stdout=theirs, stderr=theirs)
     os.close(theirs)
     assert await process.wait() == 0

@@ -17,6 +17,8 @@ from typing import Any
 
 from typer.testing import CliRunner
 
+from harness.replay_checks.copy_rules import EXPRESSIONS
+from harness.servers.kafka import KafkaCluster
 from sluice.api.objects import parse
 from sluice.browse.reading import read_records, resolve_range
 from sluice.browse.session import KafkaSession
@@ -26,8 +28,6 @@ from tests.integration.support.replay_cases import Bound, Case, Era, code
 from tests.integration.support.replay_drawn import drawn
 from tests.integration.support.replay_trials import Outcome, Trials
 from tests.integration.support.replay_writing import Writer, source_of, target_of
-from tests.support.copy_rules import EXPRESSIONS
-from tests.support.kafka import KafkaCluster
 
 SEARCHES = int(os.environ.get("SLUICE_TEST_SEARCHES", "24"))
 KEYS = (

@@ -15,6 +15,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
+from harness.integration.waiting import eventually
 from sluice.api.choices import Partitioner
 from sluice.browse import producing, tail
 from sluice.browse.reading import resolve_range
@@ -24,7 +25,6 @@ from sluice.kafka.record_errors import DoubtError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.browse.missing_record import MissingRecord
 from sluice.plan.browse.record_input import NewRecord
-from tests.integration.support.waiting import eventually
 
 PIPE = asyncio.subprocess.PIPE
 
@@ -59,7 +59,7 @@ def start(config, tmp_path):
 
     @asynccontextmanager
     async def start_command(*words, stdout=PIPE):
-        command = sys.executable, "-m", "tests.integration.support.sluice_command", "topic", *words, "--config", file
+        command = sys.executable, "-m", "harness.integration.sluice_command", "topic", *words, "--config", file
         process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=stdout, stderr=PIPE)
         try:
             yield process

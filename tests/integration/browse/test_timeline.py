@@ -14,6 +14,9 @@ import pytest
 from confluent_kafka import Producer
 from typer.testing import CliRunner
 
+from harness.integration.replay import KEEP, wait_for_leaders
+from harness.integration.waiting import eventually
+from harness.servers.kafka import KafkaCluster
 from sluice.api.objects import Key
 from sluice.api.replay_plan import ReplayPlan
 from sluice.browse import timeline_marks
@@ -32,9 +35,6 @@ from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from sluice.plan.replay.rewind.new_group_offsets import PositionMove, RewindPlan
 from sluice.plan.times import FIRST_TIME
-from tests.integration.support.replay import KEEP, wait_for_leaders
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import KafkaCluster
 
 START, MINUTE, HOUR = 1_359_676_800_000, 60_000, 3_600_000
 """The first of February 2013."""

@@ -10,9 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from sluice.journal.audit import AuditLog
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     arrived,
     fill,
     make_replay,
@@ -24,16 +22,18 @@ from tests.integration.support.replay import (
     records,
     smaller,
 )
-from tests.integration.support.replay_world import apply, job_of, pod, topics
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
-from tests.support.trace_collector import TraceCollector, running_collector, write_worker_file
+from harness.integration.replay_world import apply, job_of, pod, topics
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
+from harness.servers.trace_collector import TraceCollector, running_collector, write_worker_file
+from sluice.journal.audit import AuditLog
+from sluice.worker.pace.rate import Rates
 
 COUNT = 4000
 TRACEPARENT = ("traceparent", b"00-" + b"ab" * 16 + b"-" + b"cd" * 8 + b"-01")
-OPERATOR = ("tests.integration.support.sluice_command", "operator")
+OPERATOR = ("harness.integration.sluice_command", "operator")
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from hack.go_program import go_program
+from harness.go_programs.go_program import go_program
 from sluice.api.base import API_VERSION, Condition, ConditionType
 from sluice.api.objects import KINDS, parse
 from sluice.api.reasons import Reason

@@ -5,10 +5,10 @@ import re
 import pytest
 import yaml
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import CHART, KUBE_VERSION, Helm, HelmError
+from harness.local_kubernetes.embedded import binaries
 from sluice import __version__
 from sluice.engine.runtime.settings import Settings
-from tests.support.helm import CHART, KUBE_VERSION, Helm, HelmError
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.dashboards import queries
+from harness.chart.dashboards import queries
 from tests.support.promtool import promtool
 
 OBJECTS = {

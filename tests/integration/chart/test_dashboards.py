@@ -12,14 +12,14 @@ from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 from prometheus_client import start_http_server
 
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.chart.dashboards import queries
+from harness.chart.helm import CHART
+from harness.processes.lifecycle import free_port
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.prometheus import prometheus, values
+from harness.waiting import PATIENCE, wait_until
 from sluice.api.objects import Key
 from sluice.observability.metrics import Metrics, ProbeMetrics
-from tests.support.dashboards import queries
-from tests.support.helm import CHART
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.processes import free_port
-from tests.support.prometheus import prometheus, values
 
 LABELS = 'labels: {namespace: payments, cluster: demo, broker: "0"}'
 """Those that the chart's PodMonitor gives to a node's metrics."""

@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from demo import quickstart
-from e2e.cluster.embedded import binaries
-from e2e.support.objects import QUICK_START
+from harness.local_kubernetes.embedded import binaries
+from harness.scenarios.objects import QUICK_START
 
 
 def test_the_overlay_is_the_quickstart_with_the_address_of_the_host(

@@ -13,13 +13,13 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.embedded import binaries, control_plane
-from e2e.cluster.embedded.api import Api
-from e2e.support.waiting import wait_until
-from tests.integration.support.release import Release
-from tests.integration.support.replica import running_replica
-from tests.integration.support.shared_api_server import path_of
-from tests.support.helm import CHART, Helm, HelmError
+from harness.chart.helm import CHART, Helm, HelmError
+from harness.integration.release import Release
+from harness.integration.replica import running_replica
+from harness.integration.shared_api_server import path_of
+from harness.local_kubernetes.embedded import binaries, control_plane
+from harness.local_kubernetes.embedded.api import Api
+from harness.waiting import wait_until
 
 NAMESPACE = "default"
 NAME = f"{Release.name}-sluice"
@@ -50,7 +50,7 @@ class Installation:
             NAMESPACE,
             self._folder,
             lease_seconds=60,
-            module=("tests.integration.support.sluice_command", "operator"),
+            module=("harness.integration.sluice_command", "operator"),
             SLUICE_SERVICE=f"{NAME}-webhook",
             SLUICE_WEBHOOK_CONFIGURATION=f"{NAMESPACE}-{NAME}",
         ):

@@ -13,12 +13,12 @@ from pathlib import Path
 import pytest
 from kubernetes import client, config
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import Body, Helm, HelmError
+from harness.integration.release import Release
+from harness.local_kubernetes.embedded import binaries
 from sluice.api.base import API_VERSION, GROUP, VERSION
 from sluice.kube.client import Kube
 from sluice.kube.remove_finalizers import remove_finalizers
-from tests.integration.support.release import Release
-from tests.support.helm import Body, Helm, HelmError
 
 
 @pytest.fixture(scope="module")

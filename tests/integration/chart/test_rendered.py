@@ -12,7 +12,8 @@ from typing import Any
 import pytest
 import yaml
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import CHART, KUBE_VERSION, Body, Helm, HelmError, Values
+from harness.local_kubernetes.embedded import binaries
 from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION
 from sluice.api.base import REQUESTED_BY
 from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
@@ -23,7 +24,6 @@ from sluice.handlers.owned_objects import OWNED
 from sluice.plan.approval.approvers import APPROVED_BY, GLASS_BROKEN_BY, ApprovalVerb
 from sluice.plan.replay.suspend_resume_cancel import STEERED_BY
 from sluice.versions import KAFKA_VERSIONS
-from tests.support.helm import CHART, KUBE_VERSION, Body, Helm, HelmError, Values
 
 GOLDEN = Path(__file__).parent / "golden"
 

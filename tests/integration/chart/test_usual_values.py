@@ -7,8 +7,8 @@ import json
 import pytest
 import yaml
 
-from e2e.cluster.embedded import binaries
-from tests.support.helm import CHART, KUBE_VERSION, Helm, HelmError
+from harness.chart.helm import CHART, KUBE_VERSION, Helm, HelmError
+from harness.local_kubernetes.embedded import binaries
 
 EVERY_OBJECT = {
     "replicas": 2,

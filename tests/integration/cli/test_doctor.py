@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 import yaml
 
+from harness.integration.world import World
 from sluice.api.base import API_VERSION
-from tests.integration.support.world import World
 
 PLANTED = {
     name: f"{name}-Pl4nted{os.urandom(9).hex()}" for name in ("scram", "external", "applied", "log", "map", "env")
@@ -35,7 +35,7 @@ async def create(world: World, version: str, kind: str, name: str, status: Any =
 
 async def run_doctor(world: World, *arguments: str) -> tuple[int, str, str]:
     """Run the command as a user does: exit code, output, and what it said besides."""
-    command = [sys.executable, "-m", "tests.integration.support.sluice_command", "doctor", "kafka"]
+    command = [sys.executable, "-m", "harness.integration.sluice_command", "doctor", "kafka"]
     process = await asyncio.create_subprocess_exec(
         *command,
         *("-n", world.namespace, *arguments),

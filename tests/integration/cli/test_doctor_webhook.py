@@ -8,13 +8,13 @@ import os
 import sys
 from pathlib import Path
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import Helm
+from harness.integration.admission import admission, people
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.local_kubernetes.embedded import binaries
 from sluice.api.base import API_VERSION
-from tests.integration.support.admission import admission, people
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.helm import Helm
 
 
 async def test_the_doctor_distinguishes_an_unreachable_webhook_from_a_working_one(world: World, tmp_path: Path) -> None:
@@ -27,7 +27,7 @@ async def test_the_doctor_distinguishes_an_unreachable_webhook_from_a_working_on
 
     async def ask_doctor(config: Path = kubeconfig) -> list[tuple[str, str]]:
         process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "tests.integration.support.sluice_command"),
+            *(sys.executable, "-m", "harness.integration.sluice_command"),
             *("doctor", "kafka", "-n", namespace, "-o", "json"),
             env=os.environ | {"KUBECONFIG": str(config)},
             stdout=asyncio.subprocess.PIPE,

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from hack.cache import ROOT, cache_folder
-from tests.integration.support.replay import arrived, fill, make_replay, make_topic
-from tests.support.kafka import KafkaCluster
+from harness.builds.cache import ROOT, cache_folder
+from harness.integration.replay import arrived, fill, make_replay, make_topic
+from harness.servers.kafka import KafkaCluster
 
 PACKAGED = ("pyproject.toml", "setup.py", "MANIFEST.in", "README.md", "operator")
 

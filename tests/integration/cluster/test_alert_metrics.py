@@ -10,6 +10,9 @@ from functools import partial
 import aiohttp
 import pytest
 
+from harness.integration.configured_kafka import lay_out, running_cluster
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import open_world
 from sluice.journal import audit
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels
@@ -19,9 +22,6 @@ from sluice.observability.node_metrics import sum_metrics
 from sluice.plan.kafka_types import NewTopic
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.clusters import apply_cluster, reconcile_cluster, settle_cluster
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import open_world
-from tests.support.configured_kafka import lay_out, running_cluster
 
 ALERTS = {
     "active": (sum, "kafka_controller_kafkacontroller_activecontrollercount"),

@@ -18,19 +18,19 @@ from confluent_kafka import ElectionType, Producer
 from confluent_kafka import TopicPartition as ConfluentPartition
 from confluent_kafka.admin import AdminClient
 
-from e2e.support.waiting import PATIENCE, wait_until
-from hack.supervisor import supervisor
+from harness.go_programs.supervisor import supervisor
+from harness.integration.configured_kafka import RunningCluster, RunningNode, lay_out, running_cluster
+from harness.integration.waiting import eventually
+from harness.processes.lifecycle import Process
+from harness.servers.kafka import image_folder
+from harness.servers.librdkafka import librdkafka_config
+from harness.waiting import PATIENCE, wait_until
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.pods.pod_health import pod_health
 from sluice.plan.kafka_types import NewTopic
 from sluice.versions import KAFKA_VERSIONS
 from tests.integration.support.deaths import FencingOperator, Writer, pod_of, read_all
-from tests.integration.support.waiting import eventually
-from tests.support.configured_kafka import RunningCluster, RunningNode, lay_out, running_cluster
-from tests.support.kafka import image_folder
-from tests.support.librdkafka import librdkafka_config
-from tests.support.processes import Process
 from tests.support.volumes import DISKS, ROOT, Disk, Volume, disk, mounted
 
 TOPIC = "orders"

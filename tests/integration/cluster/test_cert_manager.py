@@ -11,10 +11,14 @@ from typing import Final
 
 import pytest
 
-from e2e.cluster.embedded import control_plane
-from e2e.cluster.embedded.binaries import go, kubectl
-from e2e.support.waiting import PATIENCE
-from hack.go_program import go_program
+from harness.go_programs.go_program import go_program
+from harness.integration.world import World, open_world
+from harness.local_kubernetes.embedded import control_plane
+from harness.local_kubernetes.embedded.binaries import go, kubectl
+from harness.processes.lifecycle import Process
+from harness.tls.certificates import issuer_among
+from harness.tls.company_pki import authority
+from harness.waiting import PATIENCE
 from sluice.kube.pki import certificates_in
 from sluice.manifests.cert_manager import API_VERSION, KIND
 from tests.integration.support.clusters import (
@@ -32,10 +36,6 @@ from tests.integration.support.company_broker import (
     reconcile_until,
     values,
 )
-from tests.integration.support.world import World, open_world
-from tests.support.certificates import issuer_among
-from tests.support.company_pki import authority
-from tests.support.processes import Process
 
 SOURCES: Final = Path(__file__).parents[1] / "cert_manager"
 ROOT: Final = authority("Company root")

@@ -10,7 +10,12 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.configured_kafka import running_cluster
+from harness.integration.waiting import eventually
+from harness.integration.world import Killed, World
+from harness.servers.librdkafka import librdkafka_config
+from harness.tls.certificates import issuer_among
+from harness.waiting import PATIENCE
 from sluice.api.certificates import Subject
 from sluice.api.objects import parse
 from sluice.cli.cluster_certificate_rotation import request_rotation
@@ -24,11 +29,6 @@ from tests.integration.support.clusters import (
 )
 from tests.integration.support.loopback import Loopback
 from tests.integration.support.made_nodes import made_cluster
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import Killed, World
-from tests.support.certificates import issuer_among
-from tests.support.configured_kafka import running_cluster
-from tests.support.librdkafka import librdkafka_config
 
 SIZE = {"storage": {"size": "1Gi"}, "replicas": 1}
 SPEC = {

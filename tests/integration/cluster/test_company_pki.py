@@ -10,6 +10,8 @@ from typing import Any
 import pytest
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from harness.integration.world import Killed, World
+from harness.tls.company_pki import authority, leaf
 from sluice.kube.errors import InvalidError
 from sluice.kube.pki import KeyPair, certificates_in, key_pem_of
 from tests.integration.support.clusters import (
@@ -27,8 +29,6 @@ from tests.integration.support.company_broker import (
     reconcile_until,
     values,
 )
-from tests.integration.support.world import Killed, World
-from tests.support.company_pki import authority, leaf
 
 ROOT = authority("Company root")
 ISSUING = authority("Company issuing", ROOT, days=1000)

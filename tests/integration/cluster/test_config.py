@@ -11,6 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from harness.integration.configured_kafka import RunningCluster, lay_out
+from harness.integration.waiting import eventually
+from harness.servers.kafka import TESTED_VERSIONS
 from sluice.api.broker_config import is_owned
 from sluice.engine.cluster.controllers import change_voters
 from sluice.kafka.admin.client import KafkaAdmin
@@ -24,9 +27,6 @@ from sluice.plan.cluster.nodes import identity
 from sluice.plan.cluster.upgrade.load_analysis import ENOUGH_SECONDS, LoadCounters, measure_load
 from sluice.plan.kafka_types import AclBinding, NewTopic, QuorumDescription
 from sluice.versions import KAFKA_VERSIONS
-from tests.integration.support.waiting import eventually
-from tests.support.configured_kafka import RunningCluster, lay_out
-from tests.support.kafka import TESTED_VERSIONS
 
 LEFT_OUT = frozenset({"config.providers", "cordoned.log.dirs"})
 """Dynamic keys that aren't for all brokers (``cordoned.log.dirs``), or load code (``config.providers``)."""

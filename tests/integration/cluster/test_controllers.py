@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.configured_kafka import RunningCluster, lay_out
+from harness.waiting import PATIENCE
 from sluice.engine.cluster.controllers import change_voters
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.cluster.nodes.controllers import explain_needed_controller
 from sluice.plan.kafka_types import QuorumDescription
 from sluice.versions import KAFKA_VERSIONS
-from tests.support.configured_kafka import RunningCluster, lay_out
 
 FIRST, SECOND, THIRD, FOURTH = 0, 100, 101, 102
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from harness.integration.world import Body, World
 from sluice.api.base import API_VERSION
 from sluice.kube.remove_finalizers import remove_finalizers
 from sluice.manifests import labels
@@ -18,7 +19,6 @@ from tests.integration.support.clusters import (
     reconcile_until_removed,
     settle_cluster,
 )
-from tests.integration.support.world import Body, World
 
 SECRETS = ("demo-identity", "demo-cluster-ca", "demo-clients-ca", "demo-clients-issuer")
 FINALIZER = "sluice.dev/messagingcluster"

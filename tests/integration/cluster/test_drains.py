@@ -10,6 +10,9 @@ from typing import Any
 
 import pytest
 
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import TESTED_VERSIONS, KafkaCluster, start_cluster
 from sluice.api.base import API_VERSION
 from sluice.api.node_requests import DRAIN_ANNOTATION
 from sluice.kafka.admin.client import KafkaAdmin
@@ -25,9 +28,6 @@ from tests.integration.support.reassignments import (
     wait_for_placement_without,
 )
 from tests.integration.support.reassignments import here as here
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import TESTED_VERSIONS, KafkaCluster, start_cluster
 
 DRAINED = {"state": "Drained", "replicas": 0, "cordoned": True}
 

@@ -7,6 +7,7 @@ from itertools import count
 
 import pytest
 
+from harness.integration.world import World
 from sluice.api.objects import parse
 from sluice.engine.runtime.errors import UserError
 from sluice.kube.errors import KubeError
@@ -18,7 +19,6 @@ from tests.integration.support.clusters import (
     reconcile_cluster,
     settle_cluster,
 )
-from tests.integration.support.world import World
 
 
 async def budget(world: World) -> tuple[int, list[str]]:

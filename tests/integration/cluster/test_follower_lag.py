@@ -3,20 +3,20 @@
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.kafka_state import wait_on_every_broker
+from harness.integration.waiting import eventually, eventually_equals
+from harness.servers.kafka import start_cluster
+from harness.servers.librdkafka import librdkafka_config
+from harness.simulated_engine.world import NOW, make_context
+from harness.simulation.kubernetes import ApiServer
+from harness.waiting import PATIENCE
 from sluice.engine.cluster.disk_metrics import DiskMonitor
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from sluice.plan.replicas import throttles
-from tests.integration.support.kafka_state import wait_on_every_broker
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.simulation.kubernetes import ApiServer
-from tests.support.kafka import start_cluster
-from tests.support.librdkafka import librdkafka_config
 from tests.unit.engine.cluster.clusters import make_cluster
-from tests.unit.engine.world import NOW, make_context
 
 SLOW = TopicPartition("slow", 0)
 RECORD_BYTES = 100_000

@@ -11,9 +11,13 @@ from typing import Any
 import pytest
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 
-from e2e.cluster.embedded import binaries
-from e2e.cluster.embedded.api import Api
-from e2e.support.waiting import PATIENCE
+from harness.integration.configured_kafka import running_cluster
+from harness.integration.waiting import eventually
+from harness.integration.world import Body, World
+from harness.local_kubernetes.embedded import binaries
+from harness.local_kubernetes.embedded.api import Api
+from harness.processes.lifecycle import free_port
+from harness.waiting import PATIENCE
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.tls_routes import GATEWAY_GROUP
 from tests.integration.support.clusters import (
@@ -24,10 +28,6 @@ from tests.integration.support.clusters import (
 )
 from tests.integration.support.gateway import TRAEFIK, gateway, gateway_api, served_services, traefik
 from tests.integration.support.made_nodes import made_cluster
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import Body, World
-from tests.support.configured_kafka import running_cluster
-from tests.support.processes import free_port
 
 DOMAIN = "kafka.example.com"
 INSIDE = {"name": "tls", "port": 9093}

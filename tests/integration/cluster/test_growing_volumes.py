@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
-from e2e.cluster.embedded import binaries, control_plane
+from harness.integration.world import World, open_world
+from harness.local_kubernetes.embedded import binaries, control_plane
+from harness.simulation.played_kafka import PlayedKafka
 from sluice.kube.client import PLURALS
 from sluice.plan.kafka_types import LogDir
 from tests.integration.support.clusters import apply_cluster, ready_condition, reconcile_cluster, settle_cluster
-from tests.integration.support.played_kafka import PlayedKafka
-from tests.integration.support.world import World, open_world
 
 CLAIM = "PersistentVolumeClaim"
 

@@ -11,7 +11,11 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.kafka_state import wait_on_every_broker
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import PATIENCE
 from sluice.api.failover import UncleanElectionRecord
 from sluice.api.objects import Cluster, parse
 from sluice.engine.cluster.failover.unclean_elections import run_unclean_elections
@@ -20,10 +24,6 @@ from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from sluice.engine.cluster.step_values import UncleanElectionsView
 from sluice.journal.audit import AuditLog
 from sluice.plan.kafka_types import NewTopic, TopicPartition
-from tests.integration.support.kafka_state import wait_on_every_broker
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster, start_cluster
 
 OFFSETS = "__consumer_offsets"
 

@@ -8,6 +8,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from hack.kafka_loggers import FILE, format_loggers
+from harness.integration.configured_kafka import RunningNode, lay_out, running_cluster
+from harness.integration.waiting import eventually
+from harness.servers.kafka import TESTED_VERSIONS
 from sluice.api.logging import SUPERVISOR_LOGGERS, LogLevel
 from sluice.kafka.admin.configs import describe_configs_request
 from sluice.kafka.errors import KafkaUnreachableError
@@ -20,9 +23,6 @@ from sluice.plan.cluster.config.log_levels import (
 )
 from sluice.plan.cluster.config.logger_names import is_known_logger
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.integration.support.waiting import eventually
-from tests.support.configured_kafka import RunningNode, lay_out, running_cluster
-from tests.support.kafka import TESTED_VERSIONS
 
 BROKER_LOGGER = 8
 LEVELS = {

@@ -8,12 +8,12 @@ from pathlib import Path
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from harness.integration.waiting import eventually
+from harness.processes.lifecycle import free_port
+from harness.servers.kafka import start_cluster
 from sluice.observability.http_pages import FetchError
 from sluice.observability.node_metrics import read_log_recovery
 from sluice.plan.cluster.pods.log_recovery import LogRecovery
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import start_cluster
-from tests.support.processes import free_port
 
 
 async def test_a_broker_reports_its_remaining_logs_during_log_recovery(tmp_path: Path) -> None:

@@ -9,6 +9,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from harness.integration.world import Killed, World
 from sluice.api.base import API_VERSION
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.cluster.config.broker_config import has_logins
@@ -18,7 +19,6 @@ from tests.integration.support.clusters import (
     reconcile_cluster,
     settle_cluster,
 )
-from tests.integration.support.world import Killed, World
 
 
 async def with_classes(world: World) -> list[bool]:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.integration.world import Killed, World, open_world
 from sluice.api.base import API_VERSION
 from sluice.engine.runtime.errors import WaitingError
 from sluice.manifests import labels
@@ -21,7 +22,6 @@ from tests.integration.support.clusters import (
     reconcile_cluster,
     settle_cluster,
 )
-from tests.integration.support.world import Killed, World, open_world
 
 LIVES = 300
 """More than any of these stories needs."""

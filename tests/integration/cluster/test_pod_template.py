@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from harness.integration.world import Body, World
 from sluice.manifests.pods import container_of
 from tests.integration.support.clusters import (
     apply_cluster,
@@ -12,7 +13,6 @@ from tests.integration.support.clusters import (
     resource_versions,
     settle_cluster,
 )
-from tests.integration.support.world import Body, World
 from tests.support.pod_templates import FULL
 
 OWN_USER = {name: value for name, value in FULL.items() if name != "securityContext"}

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from harness.integration.world import World
 from sluice.engine.cluster.pod_templates import list_template_trials, run_template_trials
 from sluice.kube.client import Kube
 from tests.integration.crds.objects import GOOD, replace_at_path
-from tests.integration.support.world import World
 from tests.support.pod_templates import FULL
 
 

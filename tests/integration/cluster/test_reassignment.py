@@ -9,6 +9,9 @@ from datetime import timedelta
 
 import pytest
 
+from harness.integration.waiting import eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster, start_cluster
 from sluice.api.base import API_VERSION
 from sluice.api.placement import REBALANCE_ANNOTATION
 from sluice.kafka.settings import ConnectionSettings
@@ -31,9 +34,6 @@ from tests.integration.support.reassignments import (
     reconcile_until,
     wait_for_placement_without,
 )
-from tests.integration.support.waiting import eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster, start_cluster
 
 __all__ = ["here"]
 

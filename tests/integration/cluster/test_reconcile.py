@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.integration.world import Killed, World
 from sluice.api.base import API_VERSION
 from sluice.api.body import MutableBody
 from sluice.api.objects import parse
@@ -18,7 +19,6 @@ from tests.integration.support.clusters import (
     resource_versions,
     settle_cluster,
 )
-from tests.integration.support.world import Killed, World
 
 
 async def test_a_new_cluster_is_created_and_a_second_reconciliation_writes_nothing(world: World) -> None:

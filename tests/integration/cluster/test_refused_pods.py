@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.integration.world import World
 from sluice.kube.object_events import list_events
 from sluice.manifests.pods import container_of
 from sluice.plan.pod_start_problems import find_refusal
@@ -17,7 +18,6 @@ from tests.integration.support.clusters import (
     reconcile_cluster,
     settle_cluster,
 )
-from tests.integration.support.world import World
 
 
 async def tell_refusal(world: World, stateful_set: dict[str, Any]) -> None:

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
+from harness.integration.world import World, open_world
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from tests.integration.support.clusters import (
     apply_cluster,
     settle_cluster,
 )
-from tests.integration.support.world import World, open_world
 
 
 async def restore(original: World, copy: World) -> None:

@@ -3,7 +3,7 @@
 import json
 
 from hack.broker_settings import FILE, format_names
-from tests.support.kafka import TESTED_VERSIONS, keep_tested
+from harness.servers.kafka import TESTED_VERSIONS, keep_tested
 
 
 def test_the_setting_names_match_every_tested_kafka_version():

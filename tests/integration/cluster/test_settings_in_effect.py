@@ -6,6 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.integration.configured_kafka import lay_out
+from harness.integration.waiting import eventually
+from harness.simulation.kafka import Kafka
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.engine.cluster.dynamic_config import apply_dynamic_config
@@ -16,9 +19,6 @@ from sluice.plan.cluster.config.broker_config import DYNAMIC_KEYS
 from sluice.plan.cluster.config.thread_counts import KAFKA_DEFAULTS, with_thread_counts
 from sluice.plan.kafka_types import ConfigValue, NewTopic
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.integration.support.waiting import eventually
-from tests.simulation.kafka import Kafka
-from tests.support.configured_kafka import lay_out
 
 MONTH = "2592000000"
 TUNED = {

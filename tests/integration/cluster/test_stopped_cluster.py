@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+from harness.integration.world import World
 from sluice.api.base import API_VERSION
 from tests.integration.support.clusters import (
     apply_cluster,
@@ -11,7 +12,6 @@ from tests.integration.support.clusters import (
     reconcile_cluster,
     settle_cluster,
 )
-from tests.integration.support.world import World
 
 
 async def pause(world: World, value: str | None) -> None:

@@ -14,8 +14,14 @@ from typing import Any
 import confluent_kafka
 import pytest
 
-from e2e.support.waiting import PATIENCE
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
+from harness.integration.configured_kafka import RunningNode, running_cluster
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.manual import docs
+from harness.processes.lifecycle import free_port
+from harness.servers.librdkafka import librdkafka_config
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, format_stray_deletion
 from sluice.journal.audit_entries import AuditFact
@@ -25,12 +31,6 @@ from tests.integration.support.clusters import apply_cluster, reconcile_cluster
 from tests.integration.support.loopback import Loopback
 from tests.integration.support.made_nodes import made_cluster
 from tests.integration.support.stray_folders import SPEC, LoopbackSupervisors, in_sync, succeeds
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support import docs
-from tests.support.configured_kafka import RunningNode, running_cluster
-from tests.support.librdkafka import librdkafka_config
-from tests.support.processes import free_port
 
 RESCUED = "orders-0-rescued"
 FIRST_TIME = int(time.time() * 1000)

@@ -14,7 +14,12 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.integration.configured_kafka import RunningCluster, running_cluster
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.processes.lifecycle import free_port
+from harness.servers.librdkafka import librdkafka_config
+from harness.waiting import PATIENCE, wait_until
 from sluice.api.base import API_VERSION
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import NewTopic, TopicPartition
@@ -22,11 +27,6 @@ from tests.integration.support.clusters import apply_cluster, ready_condition, r
 from tests.integration.support.loopback import Loopback
 from tests.integration.support.made_nodes import made_cluster
 from tests.integration.support.stray_folders import SPEC, LoopbackSupervisors, in_sync, succeeds
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.configured_kafka import RunningCluster, running_cluster
-from tests.support.librdkafka import librdkafka_config
-from tests.support.processes import free_port
 
 BATCH_BYTES = 102_000
 LONG = "l" * 249

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import aiohttp
 
+from harness.integration.configured_kafka import lay_out, running_cluster
+from harness.integration.waiting import eventually_equals
+from harness.manual.docs import ROOT
 from sluice.observability.node_metrics import sum_metrics
 from sluice.observability.reference import list_metrics
 from sluice.plan.kafka_types import NewTopic
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.integration.support.waiting import eventually_equals
-from tests.support.configured_kafka import lay_out, running_cluster
-from tests.support.docs import ROOT
 
 PAGE = ROOT / "docs" / "reference" / "strimzi-metrics.md"
 METRIC = re.compile(r"\b(?:kafka|sluice|jvm|process)_\w+")

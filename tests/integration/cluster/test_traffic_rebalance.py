@@ -11,7 +11,11 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.librdkafka import librdkafka_config
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.placement import REBALANCE_ANNOTATION
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
@@ -30,10 +34,6 @@ from tests.integration.support.reassignments import (
     read_throttles,
     reconcile_until,
 )
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.librdkafka import librdkafka_config
 
 __all__ = ["here"]
 

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.integration.world import Body, World
 from sluice.api.base import API_VERSION
 from sluice.engine.cluster.kafka_admin_steps import BRIEF_OUTAGE, SILENCE
 from sluice.engine.cluster.status import KAFKA_AGAIN
@@ -23,7 +24,6 @@ from tests.integration.support.clusters import (
     resource_versions,
     settle_cluster,
 )
-from tests.integration.support.world import Body, World
 
 
 def service(name: str, world: World) -> Body:

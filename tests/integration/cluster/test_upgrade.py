@@ -9,7 +9,10 @@ from typing import Any
 import pytest
 from prometheus_client import CollectorRegistry, Gauge, start_http_server
 
-from e2e.support.waiting import wait_until
+from harness.integration.world import Body, Killed, World
+from harness.processes.lifecycle import free_port
+from harness.servers.prometheus import prometheus, values
+from harness.waiting import wait_until
 from sluice.api.base import API_VERSION
 from sluice.kube.pki import inspect_certificate, parse_keystore
 from sluice.manifests.metadata import decode_secret
@@ -22,9 +25,6 @@ from tests.integration.support.clusters import (
     resource_versions,
     settle_cluster,
 )
-from tests.integration.support.world import Body, Killed, World
-from tests.support.processes import free_port
-from tests.support.prometheus import prometheus, values
 
 WATCHED = {"canary": {"soakSeconds": 60}, "soakSeconds": 30}
 WELL = ProbeResults({"produce": [0.005] * 5, "end_to_end": [0.01] * 5, "commit": [0.005] * 5})
@@ -307,7 +307,7 @@ async def test_an_upgrade_waits_for_a_canary_that_recovers_its_logs_as_long_as_i
 
     await apply_cluster(world)
     await settle_cluster(world)
-    monkeypatch.setattr("tests.integration.support.world.no_recovery", read_recovery)
+    monkeypatch.setattr("harness.integration.world.no_recovery", read_recovery)
     world.restart_reconcilers()
     world.nodes.no_images = {"broken"}  # so that the played kubelet leaves the canary unready
     await apply_cluster(world, image=BROKEN)

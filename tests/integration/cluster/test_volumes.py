@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from harness.integration.world import World
 from tests.integration.support.clusters import (
     apply_cluster,
     ready_condition,
     reconcile_cluster,
     settle_cluster,
 )
-from tests.integration.support.world import World
 
 
 async def _storage(world: World, size: str, class_name: str) -> None:

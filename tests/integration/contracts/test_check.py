@@ -10,17 +10,17 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import Helm
+from harness.integration.admission import admission
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.local_kubernetes.embedded import binaries
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION
 from sluice.cli.check import run_check
 from sluice.kube.errors import KubeError
 from sluice.plan.admission.manifest_size import warn_of_size
 from tests.integration.crds.objects import GOOD
-from tests.integration.support.admission import admission
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.helm import Helm
 from tests.unit.cel.typed_orders import PROTOBUF
 from tests.unit.cli.drawn_cluster_changes import draw_change, list_statuses
 from tests.unit.cli.manifest_changes import CHANGES, CLUSTER, NOON, TOPIC, make_list, make_manifest, start_replay

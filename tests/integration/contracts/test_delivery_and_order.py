@@ -7,8 +7,8 @@ from collections import defaultdict
 from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka.partitioner.default import murmur2
 
-from tests.integration.support.replay_world import pod, reach_phase, started, topics
-from tests.integration.support.waiting import eventually
+from harness.integration.replay_world import pod, reach_phase, started, topics
+from harness.integration.waiting import eventually
 
 PARTITIONS = 6
 _CHANCE = random.Random(1)  # noqa: S311 - it has to be repeatable

@@ -9,7 +9,7 @@ import subprocess
 from collections import Counter
 from random import Random
 
-from e2e.cluster.embedded import binaries
+from harness.local_kubernetes.embedded import binaries
 from sluice.cli.kubectl_documents import list_items, read_documents
 
 FILES = int(os.environ.get("SLUICE_TEST_MANIFESTS", "1500"))

@@ -19,10 +19,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from kafka.partitioner.default import murmur2
 
-from e2e.support.waiting import PATIENCE
-from sluice.plan.kafka_types import NewTopic
-from sluice.worker.assignment import Assignment
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     KEEP,
     Replay,
     killed_midway,
@@ -32,9 +29,12 @@ from tests.integration.support.replay import (
     smaller,
     wait_for_leaders,
 )
-from tests.integration.support.replay_world import job_of, plan_of, reach_phase, started
-from tests.integration.support.world import open_world
-from tests.support.schema_registry import open_registry
+from harness.integration.replay_world import job_of, plan_of, reach_phase, started
+from harness.integration.world import open_world
+from harness.servers.schema_registry import open_registry
+from harness.waiting import PATIENCE
+from sluice.plan.kafka_types import NewTopic
+from sluice.worker.assignment import Assignment
 from tests.unit.worker.selection.values import order
 
 FOLLOW = {"framing": "Confluent", "registry": "Follow"}

@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster
+from harness.servers.schema_registry import open_registry
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.kube.errors import KubeError
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster
-from tests.support.schema_registry import open_registry
 from tests.unit.schema.orders import ACCEPTED, ID, make_order
 
 SHOP = {"name": "shop", "type": "string"}

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 from kubernetes import client, config, watch
 
-from e2e.cluster.embedded import binaries
+from harness.integration.shared_api_server import start_shared_api_server
+from harness.local_kubernetes.embedded import binaries
 from sluice.api.crd import crds
 from tests.integration.crds.objects import Api, install
-from tests.integration.support.shared_api_server import start_shared_api_server
 
 
 def wait_until_established(extensions: client.ApiextensionsV1Api) -> None:

@@ -11,8 +11,8 @@ import pytest
 import yaml
 from kubernetes import client
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import wait_until
+from harness.local_kubernetes.embedded import binaries
+from harness.waiting import wait_until
 from sluice.api.base import API_VERSION
 from sluice.api.crd import crds, object_schema
 from sluice.api.objects import KINDS

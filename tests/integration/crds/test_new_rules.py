@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 from kubernetes import client
 
-from e2e.cluster.embedded import control_plane
-from e2e.support.waiting import wait_until
+from harness.local_kubernetes.embedded import control_plane
+from harness.waiting import wait_until
 from sluice.api.base import GROUP
 from sluice.api.crd import crds
 from tests.integration.crds.objects import GOOD, Api, RefusedError, Spec, install, replace_at_path

@@ -7,10 +7,10 @@ from pathlib import Path
 import yaml
 from kubernetes import client
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import CHART, Helm
+from harness.integration.release import Release
+from harness.local_kubernetes.embedded import binaries
 from tests.integration.crds.objects import Api
-from tests.integration.support.release import Release
-from tests.support.helm import CHART, Helm
 
 QUICKSTART = Path(__file__).resolve().parents[3] / "examples" / "quickstart"
 

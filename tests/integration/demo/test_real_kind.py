@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from e2e.cluster import kind, state
-from e2e.cluster.embedded import binaries
-from e2e.cluster.kind import Kind
+from harness.local_kubernetes import kind, state
+from harness.local_kubernetes.embedded import binaries
+from harness.local_kubernetes.kind import Kind
 from tests.support import played_docker
 from tests.support.played_docker import KUBEADM_FAILURE, PlayedDocker
 

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from e2e.support.browser import open_browser, open_page
-from hack.cache import ROOT
 from hack.docs_site.build import add_mermaid, build_site
+from harness.builds.cache import ROOT
+from harness.scenarios.browser import open_browser, open_page
 
 
 @pytest.fixture(scope="module")

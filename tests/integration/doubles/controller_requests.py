@@ -2,9 +2,9 @@
 
 import asyncio
 
+from harness.servers.kafka import kafka_uuid
 from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
-from tests.support.kafka import kafka_uuid
 
 _NOWHERE = TopicPartition("missing", 0)
 _ACL = AclBinding("Topic", "missing", "Literal", "User:nobody", "*", "Read", "Allow")

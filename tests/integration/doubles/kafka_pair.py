@@ -5,11 +5,11 @@ import itertools
 import time
 from contextlib import asynccontextmanager
 
+from harness.simulation.kafka import Kafka, Network
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.kafka.settings import ConnectionSettings
 from tests.integration.doubles import kafka_requests as requests
-from tests.simulation.kafka import Kafka, Network
 
 PATIENCE = 30
 

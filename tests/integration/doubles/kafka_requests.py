@@ -9,11 +9,11 @@ from kafka.protocol.consumer import FetchRequest, OffsetDeleteRequest
 from kafka.protocol.metadata import CoordinatorType
 from kafka.record import MemoryRecords
 
+from harness.integration.waiting import eventually
+from harness.simulation.kafka.batches import Batch
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError, code_name
 from sluice.plan.kafka_types import NewTopic, TopicPartition
-from tests.integration.support.waiting import eventually
-from tests.simulation.kafka.batches import Batch
 
 
 @dataclass

@@ -5,8 +5,8 @@ import uuid
 
 from kubernetes import client, config
 
-from tests.simulation.kubernetes import ApiServer
-from tests.simulation.kubernetes.evictions import compute_status, may_evict
+from harness.simulation.kubernetes import ApiServer
+from harness.simulation.kubernetes.evictions import compute_status, may_evict
 
 STATES = {"ready": ("Running", "True"), "unready": ("Running", "False"), "pending": ("Pending", "False")}
 

@@ -6,13 +6,13 @@ import uuid
 
 import pytest
 
+from harness.servers.kafka import start_cluster
+from harness.simulation.kafka import NO_TIMESTAMP, Record, settings
 from sluice.kafka.records.leader_epochs import EpochEnd
 from sluice.kafka.time_lookup import NEWEST
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from tests.integration.doubles import kafka_requests as requests
 from tests.integration.doubles.kafka_pair import pair_with
-from tests.simulation.kafka import NO_TIMESTAMP, Record, settings
-from tests.support.kafka import start_cluster
 
 HOUR = 3_600_000
 OPERATIONS = "All", "Read", "Read", "Write", "Create", "Delete", "Alter", "Describe", "DescribeConfigs", "AlterConfigs"

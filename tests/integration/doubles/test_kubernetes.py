@@ -9,10 +9,10 @@ import pytest
 import yaml
 from kubernetes import config
 
+from harness.integration.served_crds import serve_crds
+from harness.simulation.kubernetes import ApiServer, Kubectl, KubectlError
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
-from tests.integration.support.served_crds import serve_crds
-from tests.simulation.kubernetes import ApiServer, Kubectl, KubectlError
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 ODD_VALUES = (None, "", "word", "7d", 0, -1, 3, True, [], {}, {"unknown": 1})

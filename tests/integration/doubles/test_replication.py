@@ -9,15 +9,15 @@ import re
 import pytest
 from kafka.protocol.admin import CreateTopicsRequest, DescribeLogDirsRequest
 
+from harness.integration.waiting import eventually
+from harness.servers.kafka import start_cluster
+from harness.simulation.kafka import Record
+from harness.simulation.kafka.quorum import CONTROLLER_APIS
 from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from tests.integration.doubles import kafka_requests as requests
 from tests.integration.doubles.controller_requests import list_unanswered
 from tests.integration.doubles.kafka_pair import PATIENCE, pair_with
-from tests.integration.support.waiting import eventually
-from tests.simulation.kafka import Record
-from tests.simulation.kafka.quorum import CONTROLLER_APIS
-from tests.support.kafka import start_cluster
 
 MIN_ISR = "min.insync.replicas"
 TOPICS = {

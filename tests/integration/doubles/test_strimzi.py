@@ -5,18 +5,26 @@ import uuid
 
 import pytest
 
-from e2e.cluster.embedded import binaries
-from e2e.moving.certificates import create_ca
-from e2e.moving.strimzi_cluster_operator import ClusterOperatorStandIn
-from e2e.moving.strimzi_entity_operator import EntityOperatorStandIn
-from e2e.moving.strimzi_objects import CLUSTER, GROUP, OF_CLUSTER, PAUSE, patch_object, render_secret, render_service
-from e2e.moving.strimzi_stand_in import BOOTSTRAP, install_strimzi_kinds
-from e2e.support.kubectl import Kubectl, condition
-from e2e.support.waiting import wait_until
+from harness.integration.replay_world import guarded_broker
+from harness.local_kubernetes.embedded import binaries
+from harness.scenarios.kubectl import Kubectl, condition
+from harness.strimzi.certificates import create_ca
+from harness.strimzi.strimzi_cluster_operator import ClusterOperatorStandIn
+from harness.strimzi.strimzi_entity_operator import EntityOperatorStandIn
+from harness.strimzi.strimzi_objects import (
+    CLUSTER,
+    GROUP,
+    OF_CLUSTER,
+    PAUSE,
+    patch_object,
+    render_secret,
+    render_service,
+)
+from harness.strimzi.strimzi_stand_in import BOOTSTRAP, install_strimzi_kinds
+from harness.waiting import wait_until
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
-from tests.integration.support.replay_world import guarded_broker
 
 CA_SECRET = f"{CLUSTER}-cluster-ca"
 DISOWN = {"metadata": {"ownerReferences": None}}

@@ -11,19 +11,19 @@ from typing import Any
 
 import pytest
 
-from e2e.support.kafka import read_topic
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import visible
+from harness.integration.kafka_state import state_of
+from harness.integration.replay import KEEP, producer
+from harness.integration.replay_world import pod, reach_phase, started
+from harness.integration.world import World, open_world
+from harness.manual.guides import find_block, manifests
+from harness.scenarios.kafka import read_topic
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.tls.certificates import CertificateAuthority
+from harness.waiting import PATIENCE
 from sluice.api.objects import key_of
 from sluice.plan.kafka_types import AclBinding, NewTopic
 from tests.integration.support.commands import sluice as run_command
-from tests.integration.support.groups import visible
-from tests.integration.support.guides import find_block, manifests
-from tests.integration.support.kafka_state import state_of
-from tests.integration.support.replay import KEEP, producer
-from tests.integration.support.replay_world import pod, reach_phase, started
-from tests.integration.support.world import World, open_world
-from tests.support.certificates import CertificateAuthority
-from tests.support.kafka import KafkaCluster, start_cluster
 
 PASSWORD = "made-by-strimzi"
 USERS = ("sluice", "reader")

@@ -11,15 +11,15 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, failed, open_world
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ClusterNotReadyError, UserError, WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, failed, open_world
-from tests.support.kafka import KafkaCluster
 
 LOGIN = {"username": "admin", "password": "secret"}
 """The user that the fixture ``kafka_tls`` makes."""

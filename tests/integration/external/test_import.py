@@ -9,17 +9,17 @@ from typing import Any
 import pytest
 import yaml
 
+from harness.integration.groups import commit
+from harness.integration.kafka_state import state_of
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, open_world
+from harness.servers.kafka import KafkaCluster
 from sluice.api.objects import Key, key_of
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
 from sluice.plan.ownership import name_in_kafka
 from tests.integration.support.commands import run_import
-from tests.integration.support.groups import commit
-from tests.integration.support.kafka_state import state_of
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.kafka import KafkaCluster
 
 PASSWORD = "theirs-since-2019"
 

@@ -17,13 +17,13 @@ from typing import Any, Final, NamedTuple
 import pytest
 from confluent_kafka.admin import AdminClient
 
+from harness.integration.holds import BROKER
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import open_world
+from harness.servers.kafka import KafkaCluster, start_cluster
 from sluice.api.capabilities import Capability as Kind
-from tests.integration.support.holds import BROKER
 from tests.integration.support.managed_cells import Cells, NotDoneError, Shortfall
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import open_world
-from tests.support.kafka import KafkaCluster, start_cluster
 from tests.support.managed_kafka import ManagedKafka, Restrictions
 
 
@@ -195,7 +195,7 @@ async def test_each_kind_works_or_reports_what_is_missing_and_the_doctor_agrees(
 ) -> None:
     admin, module = (
         AdminClient({"bootstrap.servers": kafka.bootstrap}),
-        ("tests.integration.support.sluice_command", "operator"),
+        ("harness.integration.sluice_command", "operator"),
     )
     spec = {"external": {"bootstrapServers": [kafka.bootstrap], "readOnly": True}}
     async with open_world(kubeconfig, kafka, spec) as here:

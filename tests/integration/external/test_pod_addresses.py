@@ -17,13 +17,13 @@ from unittest.mock import AsyncMock
 import pytest
 from typer.testing import CliRunner, Result
 
-from e2e.support.kafka import Write, produce
+from harness.integration.groups import visible
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, open_world
+from harness.scenarios.kafka import Write, produce
+from harness.servers.kafka import KafkaCluster, start_cluster
 from sluice.cli.main import app
 from sluice.plan.kafka_types import NewTopic
-from tests.integration.support.groups import visible
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.kafka import KafkaCluster, start_cluster
 
 PASSWORD = "made-by-strimzi"
 

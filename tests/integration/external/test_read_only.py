@@ -8,16 +8,16 @@ from typing import Any
 
 import pytest
 
+from harness.integration.groups import commit
+from harness.integration.kafka_state import state_of
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import CLUSTER, World, open_world
+from harness.servers.kafka import KafkaCluster
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
-from tests.integration.support.groups import commit
-from tests.integration.support.kafka_state import state_of
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.kafka import KafkaCluster
 
 
 def spec(kafka: KafkaCluster, *, read_only: bool) -> dict[str, Any]:

@@ -18,9 +18,14 @@ import pytest
 from confluent_kafka import Producer
 from kafka.protocol.metadata import MetadataRequest
 
-from e2e.support.checker import check
-from e2e.support.kafka import read_topic
-from e2e.support.waiting import PATIENCE
+from harness.integration.configured_kafka import RunningCluster, lay_out, running_cluster
+from harness.integration.replay import outcome, smaller, write_secret
+from harness.integration.replay_world import POOL, apply, job_of, pod, started, topics
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, open_world
+from harness.replay_checks.checker import check
+from harness.scenarios.kafka import read_topic
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key, parse
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
@@ -38,12 +43,7 @@ from sluice.plan.user.tokens import subject_owner_acl
 from sluice.versions import KAFKA_VERSIONS
 from sluice.worker.errors import ExitCode
 from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import outcome, smaller, write_secret
-from tests.integration.support.replay_world import POOL, apply, job_of, pod, started, topics
 from tests.integration.support.tokens import AUDIENCE, SECRET, Issuer, running_issuer
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.configured_kafka import RunningCluster, lay_out, running_cluster
 
 CLIENT = "sluice"
 SHORT_LIFE = 12

@@ -13,17 +13,17 @@ import pytest
 from confluent_kafka import Producer
 from kafka.protocol.admin.client_quotas import AlterClientQuotasRequest
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import topic
+from harness.integration.users import config_in
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, open_world
+from harness.manual.guides import manifests
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key, key_of
 from sluice.kube.errors import KubeError
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.groups import topic
-from tests.integration.support.guides import manifests
-from tests.integration.support.users import config_in
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.kafka import KafkaCluster
 
 MINIMUM_QUOTA = 300_000
 

@@ -5,13 +5,13 @@ from datetime import UTC, datetime
 
 import pytest
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import topic
+from harness.integration.replay import producer, read_back, records
+from harness.integration.replay_world import reach_phase
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.kube.errors import KubeError
 from tests.integration.support.dead_letters import redrive, run, scan_until, total
-from tests.integration.support.groups import topic
-from tests.integration.support.replay import producer, read_back, records
-from tests.integration.support.replay_world import reach_phase
 from tests.support.cloud_stream import make_cloud_stream_headers
 
 CAUSES = ("shop.NoStock", "shop.Garbage", "shop.BadCard")

@@ -15,20 +15,20 @@ from typing import Any
 import pytest
 from confluent_kafka import AcknowledgeType, ShareConsumer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import produce, topic, visible
+from harness.integration.replay import KEEP, producer, read_back
+from harness.integration.replay_world import reach_phase
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kube.errors import KubeError
 from sluice.plan.group.share_groups import FIELDS
 from sluice.plan.kafka_types import NewTopic
 from tests.integration.support.dead_letters import redrive, run, scan_until, total
-from tests.integration.support.groups import produce, topic, visible
-from tests.integration.support.replay import KEEP, producer, read_back
-from tests.integration.support.replay_world import reach_phase
 from tests.integration.support.share_group import LETTERS
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 WITHIN, APPLIED = "DeadLettersWithinLimit", "ShareSettingsApplied"
 HOUR_MS = 3_600_000

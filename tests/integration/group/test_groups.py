@@ -12,16 +12,16 @@ import pytest
 from confluent_kafka import Consumer
 from confluent_kafka import TopicPartition as ConfluentPartition
 
+from harness.integration.groups import commit, committed, member, produce, read_partition_metric, topic, visible
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster
 from sluice.api.base import API_VERSION
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.loop import list_info_labels
 from sluice.kube.errors import KubeError
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.groups import commit, committed, member, produce, read_partition_metric, topic, visible
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster
 
 HOUR_MS = 3_600_000
 

@@ -6,16 +6,16 @@ import asyncio
 
 import pytest
 
+from harness.integration.replay import fill
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.manual.guides import manifests
+from harness.servers.kafka import KafkaCluster
 from sluice.api.objects import key_of
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import NewTopic, TopicPartition
-from tests.integration.support.guides import manifests
-from tests.integration.support.replay import fill
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 ASKED = {"bootstrapServers", "tls", "consumerGroup", "topic", "lagThreshold", "offsetResetPolicy", "version"}
 """Fields of KEDA's scaler for Kafka that the page sets; KEDA ignores what it doesn't know."""

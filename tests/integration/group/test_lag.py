@@ -13,7 +13,11 @@ from typing import Any
 import pytest
 from confluent_kafka import Consumer, Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import commit, member, produce, topic
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import Key, parse
 from sluice.api.replay_rewind import RewindStatus
@@ -21,10 +25,6 @@ from sluice.cli.browse.options import AccessFlags
 from sluice.cli.group_show import offer_skip, run_show
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.rewind.descriptions import describe_skips
-from tests.integration.support.groups import commit, member, produce, topic
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster
 
 HOUR_MS = 3_600_000
 

@@ -11,7 +11,13 @@ from typing import Any
 
 import pytest
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import commit, committed, delete_group, member, produce, topic
+from harness.integration.replay_world import reach_phase
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.manual.guides import manifests
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key, parse
 from sluice.api.reasons import Reason
 from sluice.cli.group_snapshots import print_snapshots, request_snapshot
@@ -27,12 +33,6 @@ from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.integration.support.expiry import expire, gone
-from tests.integration.support.groups import commit, committed, delete_group, member, produce, topic
-from tests.integration.support.guides import manifests
-from tests.integration.support.replay_world import reach_phase
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster
 from tests.support.plan_warnings import texts_of
 
 

@@ -5,8 +5,8 @@ import json
 import re
 from collections import Counter
 
-from e2e.support.waiting import PATIENCE
-from tests.integration.support.replay import producer, read_back
+from harness.integration.replay import producer, read_back
+from harness.waiting import PATIENCE
 from tests.integration.support.worked_examples import (
     GROUP,
     first_paragraph,

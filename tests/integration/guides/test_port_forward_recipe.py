@@ -15,10 +15,10 @@ from pathlib import Path
 
 import yaml
 
-from e2e.cluster.embedded import binaries
+from harness.integration.world import World
+from harness.local_kubernetes.embedded import binaries
 from sluice.manifests import labels
 from tests.integration.support.clusters import apply_cluster, settle_cluster
-from tests.integration.support.world import World
 
 GUIDE = Path(__file__).parents[3] / "docs" / "guides" / "connect-clients.md"
 

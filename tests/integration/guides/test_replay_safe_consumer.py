@@ -12,17 +12,17 @@ from typing import Any
 
 import pytest
 
-from e2e.support.kafka import Read, read_topic
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import committed, topic, visible
+from harness.integration.replay import producer
+from harness.integration.replay_world import apply, pod, reach_phase, started
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.scenarios.kafka import Read, read_topic
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from tests.integration.support.billing import BillingProcess, query, running_billing
-from tests.integration.support.groups import committed, topic, visible
-from tests.integration.support.replay import producer
-from tests.integration.support.replay_world import apply, pod, reach_phase, started
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 PRICES = {"chair": 4900, "table": 12000}
 Record = tuple[str | None, str | None, bytes | None]

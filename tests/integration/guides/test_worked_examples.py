@@ -7,13 +7,14 @@ import re
 import time
 from pathlib import Path
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.replay import producer
+from harness.integration.waiting import eventually
+from harness.manual.docs import blocks
+from harness.manual.guides import text_of
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.journal.audit import AuditLog
 from tests.integration.support.billing import BillingProcess, query, running_billing
-from tests.integration.support.guides import text_of
-from tests.integration.support.replay import producer
-from tests.integration.support.waiting import eventually
 from tests.integration.support.worked_examples import (
     GROUP,
     NAMESPACE,
@@ -23,7 +24,6 @@ from tests.integration.support.worked_examples import (
     open_worked_example,
     wait_for_status,
 )
-from tests.support.docs import blocks
 
 REPLAY = Key("ReplayJob", NAMESPACE, "inc-4711")
 ORDERS, LAMPS = 240, 12

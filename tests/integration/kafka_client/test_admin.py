@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
+from harness.integration.waiting import eventually
+from harness.servers.kafka import KafkaCluster, start_cluster
 from sluice.api.objects import Key
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.kafka_clients import KafkaClients
@@ -21,8 +23,6 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.cluster.upgrade.feature_levels import pending_features
 from sluice.plan.kafka_types import NewTopic, OffsetAndTime, TopicPartition
 from sluice.versions import KAFKA_VERSIONS, METADATA_LEVELS
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import KafkaCluster, start_cluster
 from tests.support.operator_log import capture_operator_log
 
 

@@ -11,18 +11,18 @@ from typing import Any
 
 import pytest
 
-from e2e.support.kafka import read_topic
-from e2e.support.objects import CALM
-from e2e.support.traffic import Traffic, lost_or_disordered
+from harness.integration.configured_kafka import RunningCluster, running_cluster
+from harness.integration.users import config_in, produce
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.scenarios.kafka import read_topic
+from harness.scenarios.objects import CALM
+from harness.scenarios.traffic import Traffic, lost_or_disordered
 from sluice.api.objects import Key
 from sluice.plan.kafka_types import NewTopic
 from tests.integration.support.clusters import apply_cluster, reconcile_cluster
 from tests.integration.support.loopback import Loopback
 from tests.integration.support.made_nodes import made_cluster, restart_replaced_nodes
-from tests.integration.support.users import config_in, produce
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.configured_kafka import RunningCluster, running_cluster
 
 STORAGE = {"storage": {"size": "1Gi"}}
 SPEC = {

@@ -6,8 +6,10 @@ import shutil
 import zipfile
 from pathlib import Path
 
-from e2e.support.waiting import PATIENCE
-from hack import logins_jar
+from harness.builds import logins_jar
+from harness.integration.configured_kafka import running_cluster
+from harness.servers.kafka import TESTED_VERSIONS
+from harness.waiting import PATIENCE
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.log_levels import read_log_levels
@@ -23,8 +25,6 @@ from tests.integration.support.open_listeners import (
     mark,
     set_acls,
 )
-from tests.support.configured_kafka import running_cluster
-from tests.support.kafka import TESTED_VERSIONS
 
 
 def copy_without_open_listeners(image: Path, copy: Path) -> Path:

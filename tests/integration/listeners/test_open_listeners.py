@@ -17,8 +17,13 @@ from confluent_kafka import TopicPartition as Position
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from kafka.protocol.producer import InitProducerIdRequest
 
-from e2e.support.kafka import committed_offsets, read_topic
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.integration.configured_kafka import RunningCluster, running_cluster
+from harness.integration.users import produce
+from harness.integration.waiting import eventually
+from harness.scenarios.kafka import committed_offsets, read_topic
+from harness.servers.kafka import TESTED_VERSIONS, java
+from harness.servers.librdkafka import librdkafka_config
+from harness.waiting import PATIENCE, wait_until
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, code_name
 from sluice.kafka.log_levels import read_log_levels
@@ -39,11 +44,6 @@ from tests.integration.support.open_listeners import (
     mark,
     set_acls,
 )
-from tests.integration.support.users import produce
-from tests.integration.support.waiting import eventually
-from tests.support.configured_kafka import RunningCluster, running_cluster
-from tests.support.kafka import TESTED_VERSIONS, java
-from tests.support.librdkafka import librdkafka_config
 from tests.support.open_listener_cases import CASES, CLUSTER, EXISTING_TOPICS, is_allowed
 
 MARKS = [mark("plain", "legacy"), mark("secret", "legacy")]

@@ -18,25 +18,11 @@ import yaml
 from confluent_kafka import Consumer
 from confluent_kafka import TopicPartition as Place
 
-from e2e.support.waiting import PATIENCE, wait_until
-from sluice.api.base import API_VERSION
-from sluice.api.objects import Key, key_of
-from sluice.api.reasons import Reason
-from sluice.engine.probe.prober import Prober
-from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.runtime.reconciler import Outcome
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
-from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
-from sluice.plan.ownership import name_in_kafka
-from sluice.plan.user.user_provided_password import RevokedPassword
-from sluice.worker.pace.rate import Rates
-from tests.integration.support import groups, probes
-from tests.integration.support.commands import run_import
-from tests.integration.support.groups import read_partition_metric
-from tests.integration.support.holds import PASSWORD, every_right
-from tests.integration.support.kafka_state import state_of
-from tests.integration.support.logins import DENIED, SCRAM, run_key_command
-from tests.integration.support.replay import (
+from harness.integration import groups
+from harness.integration.groups import read_partition_metric
+from harness.integration.holds import PASSWORD, every_right
+from harness.integration.kafka_state import state_of
+from harness.integration.replay import (
     KEEP,
     Replay,
     arrived,
@@ -49,12 +35,27 @@ from tests.integration.support.replay import (
     transaction,
     until_moved,
 )
-from tests.integration.support.replay_world import acls, apply, job_of, pod, run_of
+from harness.integration.replay_world import acls, apply, job_of, pod, run_of
+from harness.integration.users import config_in, logs_in, produce
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, open_world
+from harness.servers.kafka import WITH_ZOOKEEPER, KafkaCluster, start_cluster
+from harness.waiting import PATIENCE, wait_until
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Key, key_of
+from sluice.api.reasons import Reason
+from sluice.engine.probe.prober import Prober
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.reconciler import Outcome
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
+from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
+from sluice.plan.ownership import name_in_kafka
+from sluice.plan.user.user_provided_password import RevokedPassword
+from sluice.worker.pace.rate import Rates
+from tests.integration.support import probes
+from tests.integration.support.commands import run_import
+from tests.integration.support.logins import DENIED, SCRAM, run_key_command
 from tests.integration.support.rewinds import undo
-from tests.integration.support.users import config_in, logs_in, produce
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.kafka import WITH_ZOOKEEPER, KafkaCluster, start_cluster
 
 OPERATOR = "sluice"
 HOUR_MS = 3_600_000

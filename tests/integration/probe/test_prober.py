@@ -10,7 +10,9 @@ from collections.abc import Iterator
 import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.waiting import eventually
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.engine.probe.prober import Prober
 from sluice.engine.runtime.errors import NotLeaderError
@@ -18,8 +20,6 @@ from sluice.kafka.probe_client import ProbeClient
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests.names import PROBE_TOPIC
 from tests.integration.support.probes import BROKERS, CLUSTER, Measured, running, settings
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import KafkaCluster, start_cluster
 
 
 @pytest.fixture(scope="module")

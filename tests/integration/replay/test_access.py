@@ -12,18 +12,8 @@ from typing import Any
 
 import pytest
 
-from e2e.support.checker import check
-from sluice.api.base import API_VERSION
-from sluice.api.objects import Key
-from sluice.journal.audit import AuditLog
-from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
-from sluice.kafka.settings import ConnectionSettings
-from sluice.worker.errors import ExitCode
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import Replay, moved, outcome, until_moved
-from tests.integration.support.replay_midway import COUNT, begun, in_the_middle, whole
-from tests.integration.support.replay_world import (
+from harness.integration.replay import Replay, moved, outcome, until_moved
+from harness.integration.replay_world import (
     Deaths,
     acls,
     guarded_world,
@@ -32,9 +22,19 @@ from tests.integration.support.replay_world import (
     reach_phase,
     run_of,
 )
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World
+from harness.replay_checks.checker import check
+from harness.servers.kafka import KafkaCluster
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Key
+from sluice.journal.audit import AuditLog
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
+from sluice.kafka.settings import ConnectionSettings
+from sluice.worker.errors import ExitCode
+from sluice.worker.pace.rate import Rates
+from tests.integration.support.replay_midway import COUNT, begun, in_the_middle, whole
 
 
 @pytest.fixture

@@ -7,12 +7,8 @@ import json
 from pathlib import Path
 from typing import Any
 
-from e2e.support.waiting import PATIENCE
-from sluice.api.objects import Key
-from sluice.plan.kafka_types import NewTopic
-from sluice.plan.warnings.warning_codes import WarningCode
-from tests.integration.support.groups import visible
-from tests.integration.support.replay import (
+from harness.integration.groups import visible
+from harness.integration.replay import (
     JANUARY_2013,
     KEEP,
     arrived,
@@ -22,10 +18,14 @@ from tests.integration.support.replay import (
     records,
     smaller,
 )
-from tests.integration.support.replay_world import apply, pod, reach_phase, started, topics
-from tests.integration.support.waiting import eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.replay_world import apply, pod, reach_phase, started, topics
+from harness.integration.waiting import eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
+from sluice.api.objects import Key
+from sluice.plan.kafka_types import NewTopic
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import texts_of
 
 

@@ -12,8 +12,17 @@ from typing import Any
 import pytest
 from confluent_kafka import Consumer
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.chart.helm import Helm
+from harness.integration.admission import admission, people
+from harness.integration.groups import produce, topic
+from harness.integration.replay import fill
+from harness.integration.replay_world import Deaths, apply, job_of, pod, reach_phase, started, topics
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import open_world
+from harness.local_kubernetes.embedded import binaries
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION, REQUESTED_BY
 from sluice.api.objects import Key
 from sluice.journal.audit import TOPIC as AUDIT
@@ -21,16 +30,7 @@ from sluice.journal.audit import AuditLog
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, InvalidError, KubeError
 from sluice.plan.approval.approvers import APPROVED_BY
-from tests.integration.support.admission import admission, people
 from tests.integration.support.approvals import Place
-from tests.integration.support.groups import produce, topic
-from tests.integration.support.replay import fill
-from tests.integration.support.replay_world import Deaths, apply, job_of, pod, reach_phase, started, topics
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import open_world
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster
 
 ROLES = {
     "ann": ["sluice-edit"],

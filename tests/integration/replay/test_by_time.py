@@ -8,7 +8,9 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.replay import make_replay, make_topic, on_kafka, producer, read_back, records
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import parse
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.engine.group.start_by_time import starts_by_time
@@ -19,8 +21,6 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.records.offset_at_time import TimeStart
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.planning.plan_input import milliseconds
-from tests.integration.support.replay import make_replay, make_topic, on_kafka, producer, read_back, records
-from tests.support.kafka import KafkaCluster
 
 FEBRUARY = datetime(2013, 2, 1, tzinfo=UTC)
 MARCH = datetime(2013, 3, 1, tzinfo=UTC)

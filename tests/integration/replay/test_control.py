@@ -13,14 +13,8 @@ from typing import Any
 
 import pytest
 
-from e2e.support.checker import check
-from e2e.support.waiting import wait_until
-from sluice.api.objects import Key
-from sluice.worker.errors import ExitCode
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import fill, outcome
-from tests.integration.support.replay_midway import COUNT, annotate, begun, in_the_middle, stopped, whole
-from tests.integration.support.replay_world import (
+from harness.integration.replay import fill, outcome
+from harness.integration.replay_world import (
     Deaths,
     acls,
     apply,
@@ -31,9 +25,15 @@ from tests.integration.support.replay_world import (
     started,
     topics,
 )
-from tests.integration.support.waiting import eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.waiting import eventually_equals
+from harness.integration.world import World
+from harness.replay_checks.checker import check
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import wait_until
+from sluice.api.objects import Key
+from sluice.worker.errors import ExitCode
+from sluice.worker.pace.rate import Rates
+from tests.integration.support.replay_midway import COUNT, annotate, begun, in_the_middle, stopped, whole
 
 
 async def test_a_suspended_replay_copies_nothing_and_copies_each_record_once_after_it_is_resumed(

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster
 from sluice.api.base import API_VERSION
 from sluice.api.objects import key_of
 from tests.integration.support.rewinds import make_consumed_topic
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster
 
 KIND = "ReplayJob"
 

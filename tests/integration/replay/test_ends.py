@@ -12,7 +12,13 @@ from typing import Any
 import pytest
 from confluent_kafka import KafkaException
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import delete_group
+from harness.integration.replay import fill, make_replay, producer, read_back
+from harness.integration.replay_world import acls, apply, job_of, reach_phase, run_of, started, topics
+from harness.integration.waiting import eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.ledger import Ledger, LedgerState
@@ -22,12 +28,6 @@ from sluice.kafka.replay_positions import ShardTransactions, transactional_id
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
-from tests.integration.support.groups import delete_group
-from tests.integration.support.replay import fill, make_replay, producer, read_back
-from tests.integration.support.replay_world import acls, apply, job_of, reach_phase, run_of, started, topics
-from tests.integration.support.waiting import eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 
 async def fail_job(here: World, key: Key, code: str, sentence: str) -> None:

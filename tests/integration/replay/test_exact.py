@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from e2e.support.checker import EXACT, Check, noted
+from harness.replay_checks.checker import EXACT, Check, noted
+from harness.servers.kafka import KafkaCluster
 from tests.integration.support.replay_cases import Bound, Case, Clock, End, Part, Records
 from tests.integration.support.replay_drawn import drawn
 from tests.integration.support.replay_trials import Trials, smallest
-from tests.support.kafka import KafkaCluster
 
 DAY = 86_400_000
 REPLAYS = int(os.environ.get("SLUICE_TEST_REPLAYS", "60"))

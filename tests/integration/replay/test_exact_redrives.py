@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from e2e.support.checker import EXACT, Check, noted
+from harness.replay_checks.checker import EXACT, Check, noted
 from tests.integration.support.redrive_trials import RedriveTrials, draw_case
 
 REDRIVES = int(os.environ.get("SLUICE_TEST_REDRIVES", "30"))

@@ -9,14 +9,14 @@ from datetime import UTC, datetime
 
 import pytest
 
-from e2e.support.waiting import PATIENCE
+from harness.integration import groups
+from harness.integration.replay import producer
+from harness.integration.replay_world import reach_phase
+from harness.integration.waiting import eventually
+from harness.integration.world import open_world
+from harness.simulation.subjects.starts.rules import LogEntry, PartitionLog, is_warned, list_broken_rules
+from harness.waiting import PATIENCE
 from sluice.plan.kafka_types import NewTopic, TopicPartition
-from tests.integration.support import groups
-from tests.integration.support.replay import producer
-from tests.integration.support.replay_world import reach_phase
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import open_world
-from tests.simulation.subjects.starts.rules import LogEntry, PartitionLog, is_warned, list_broken_rules
 
 TOPICS = int(os.environ.get("SLUICE_TEST_REWOUND_TOPICS", "4"))
 """How many topics are drawn. Each has three partitions, and gets a Rewind to each of four times."""

@@ -14,14 +14,14 @@ from pathlib import Path
 
 import pytest
 
+from harness.integration.replay import outcome
+from harness.integration.replay_world import apply, pod, reach_phase, run_of, started
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster, java
 from sluice.api.objects import Key
 from sluice.journal.replay_positions import read_offsets
 from tests.integration.support.expiry import expire, gone
-from tests.integration.support.replay import outcome
 from tests.integration.support.replay_midway import COUNT, annotate, begun, in_the_middle, stopped, whole
-from tests.integration.support.replay_world import apply, pod, reach_phase, run_of, started
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster, java
 
 
 @pytest.fixture

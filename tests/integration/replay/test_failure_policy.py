@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from e2e.cluster.embedded import binaries, control_plane
+from harness.integration.waiting import eventually
+from harness.local_kubernetes.embedded import binaries, control_plane
+from harness.simulation.jobs import find_action
 from sluice.kube.client import Kube
 from sluice.manifests.workers import WorkerObjects, worker_job
-from tests.integration.support.waiting import eventually
-from tests.simulation.jobs import find_action
 
 
 @pytest.fixture(scope="module")

@@ -12,6 +12,28 @@ from typing import Any
 import pytest
 from cryptography import x509
 
+from harness.integration.replay import (
+    fill,
+    read_back,
+    records,
+    transaction,
+    until_moved,
+)
+from harness.integration.replay_world import (
+    Deaths,
+    acls,
+    apply,
+    job_of,
+    plan_of,
+    pod,
+    reach_phase,
+    run_of,
+    started,
+    topics,
+)
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
 from sluice.journal.audit import TOPIC as AUDIT
 from sluice.journal.audit import AuditLog
 from sluice.journal.audit_entries import AuditFact, AuditRecord
@@ -24,28 +46,6 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.worker.kafka_access import connection_settings
 from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import (
-    fill,
-    read_back,
-    records,
-    transaction,
-    until_moved,
-)
-from tests.integration.support.replay_world import (
-    Deaths,
-    acls,
-    apply,
-    job_of,
-    plan_of,
-    pod,
-    reach_phase,
-    run_of,
-    started,
-    topics,
-)
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 
 async def checksum(admin: KafkaAdmin, topic: str, partitions: int) -> int:

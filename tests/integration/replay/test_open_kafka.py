@@ -12,17 +12,17 @@ from typing import Any
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.replay import fill
+from harness.integration.replay_world import pod, reach_phase, started, topics
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.librdkafka import librdkafka_config
+from harness.waiting import PATIENCE
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.warnings.warning_codes import WarningCode
-from tests.integration.support.replay import fill
 from tests.integration.support.replay_midway import whole
-from tests.integration.support.replay_world import pod, reach_phase, started, topics
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.librdkafka import librdkafka_config
 from tests.support.plan_warnings import codes_of
 
 COUNT = 2_000

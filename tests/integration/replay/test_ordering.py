@@ -5,15 +5,8 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from e2e.support.kafka import Content
-from e2e.support.waiting import PATIENCE
-from sluice.journal.group_snapshots import snapshot_key
-from sluice.journal.ledger import Ledger
-from sluice.journal.rewind_ledger import RewindLedger
-from sluice.plan.group.snapshot import Snapshot
-from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.replay import JANUARY_2013, fill, producer, read_back
-from tests.integration.support.replay_world import (
+from harness.integration.replay import JANUARY_2013, fill, producer, read_back
+from harness.integration.replay_world import (
     acls,
     pod,
     reach_phase,
@@ -21,9 +14,16 @@ from tests.integration.support.replay_world import (
     started,
     topics,
 )
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.scenarios.kafka import Content
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
+from sluice.journal.group_snapshots import snapshot_key
+from sluice.journal.ledger import Ledger
+from sluice.journal.rewind_ledger import RewindLedger
+from sluice.plan.group.snapshot import Snapshot
+from sluice.plan.kafka_types import TopicPartition
 
 
 async def test_the_last_value_of_each_key_is_copied_to_a_compacted_topic_unless_the_target_has_a_newer_value(

@@ -12,14 +12,14 @@ from typing import Any
 
 import pytest
 
-from e2e.support.waiting import wait_until
+from harness.integration.replay import Replay, arrived, fill, smaller, until_moved
+from harness.integration.replay_world import apply, job_of, pod, reach_phase, started, topics
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.simulation.jobs import find_action
+from harness.waiting import wait_until
 from sluice.worker.errors import ExitCode
 from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import Replay, arrived, fill, smaller, until_moved
-from tests.integration.support.replay_world import apply, job_of, pod, reach_phase, started, topics
-from tests.integration.support.world import World, open_world
-from tests.simulation.jobs import find_action
-from tests.support.kafka import KafkaCluster, start_cluster
 
 WORKERS = 8
 

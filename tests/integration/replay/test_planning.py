@@ -8,15 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.waiting import PATIENCE
-from sluice.api.reasons import Reason
-from sluice.engine.runtime.errors import WaitingError
-from sluice.journal.ledger import TOPIC as LEDGER
-from sluice.kube.errors import InvalidError
-from sluice.plan.kafka_types import NewTopic
-from sluice.plan.replay.ledger_key import RUN_PREFIX
-from sluice.plan.warnings.warning_codes import WarningCode
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     JANUARY_2013,
     KEEP,
     fill,
@@ -24,7 +16,7 @@ from tests.integration.support.replay import (
     read_back,
     records,
 )
-from tests.integration.support.replay_world import (
+from harness.integration.replay_world import (
     apply,
     job_of,
     pod,
@@ -32,9 +24,17 @@ from tests.integration.support.replay_world import (
     started,
     topics,
 )
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.errors import WaitingError
+from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.kube.errors import InvalidError
+from sluice.plan.kafka_types import NewTopic
+from sluice.plan.replay.ledger_key import RUN_PREFIX
+from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import texts_of
 
 

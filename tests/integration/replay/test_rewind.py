@@ -11,6 +11,10 @@ from typing import Any
 import pytest
 from confluent_kafka import TopicPartition as ClientPartition
 
+from harness.integration.groups import committed, member, produce
+from harness.integration.replay_world import Deaths, reach_phase
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.engine.group.start_positions import ACTIVE
@@ -19,11 +23,7 @@ from sluice.journal.rewind_positions import move_positions, read_marked_position
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import KubeError
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.groups import committed, member, produce
-from tests.integration.support.replay_world import Deaths, reach_phase
 from tests.integration.support.rewinds import START_MS, at, make_consumed_topic, undo
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster
 
 
 @pytest.fixture

@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 from kafka.partitioner.default import murmur2
 
-from e2e.support.kafka import Content
+from harness.integration.replay import KEEP, fill, read_back, records
+from harness.integration.replay_world import apply, pod, reach_phase, started, topics
+from harness.integration.world import World
+from harness.scenarios.kafka import Content
+from harness.servers.kafka import KafkaCluster
 from sluice.plan.kafka_types import NewTopic
-from tests.integration.support.replay import KEEP, fill, read_back, records
-from tests.integration.support.replay_world import apply, pod, reach_phase, started, topics
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 
 async def replayed(

@@ -14,16 +14,7 @@ from typing import Any
 import pytest
 from fastavro import parse_schema, schemaless_writer
 
-from e2e.support.checker import check
-from e2e.support.waiting import PATIENCE
-from sluice.kube.errors import InvalidError
-from sluice.plan.kafka_types import NewTopic
-from sluice.plan.records.record_redaction import quote_record_text
-from sluice.plan.replay.position.expression_problems import sum_problems
-from sluice.schema.schema import Schema
-from sluice.worker.assignment import KafkaAccess, WorkerLimits
-from sluice.worker.selection.record_rules import DeadLetterTopic, ExpressionRule, RecordRules, ValueRule
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     JANUARY_2013,
     KEEP,
     Replay,
@@ -36,9 +27,18 @@ from tests.integration.support.replay import (
     records,
     smaller,
 )
-from tests.integration.support.replay_world import Deaths, apply, job_of, pod, reach_phase, started, topics
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.replay_world import Deaths, apply, job_of, pod, reach_phase, started, topics
+from harness.integration.world import World
+from harness.replay_checks.checker import check
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
+from sluice.kube.errors import InvalidError
+from sluice.plan.kafka_types import NewTopic
+from sluice.plan.records.record_redaction import quote_record_text
+from sluice.plan.replay.position.expression_problems import sum_problems
+from sluice.schema.schema import Schema
+from sluice.worker.assignment import KafkaAccess, WorkerLimits
+from sluice.worker.selection.record_rules import DeadLetterTopic, ExpressionRule, RecordRules, ValueRule
 
 ORDER = json.dumps({"type": "object", "required": ["id"], "properties": {"id": {"type": "integer"}}})
 WRONG = 101

@@ -18,18 +18,18 @@ import pytest
 import yaml
 from confluent_kafka import KafkaError, Message, Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import visible
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import CLUSTER, World, open_world
+from harness.manual.docs import blocks, shell_lines
+from harness.manual.guides import text_of
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.engine.runtime.errors import UserError
 from sluice.plan.kafka_types import TopicPartition
 from tests.integration.support.commands import sluice
-from tests.integration.support.groups import visible
-from tests.integration.support.guides import text_of
 from tests.integration.support.retention_classes import QUICK, quick, read_first_offset, with_classes
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.docs import blocks, shell_lines
-from tests.support.kafka import KafkaCluster
 
 __all__ = ["quick"]
 

@@ -17,8 +17,16 @@ from confluent_kafka import KafkaError, Producer
 from confluent_kafka.admin import AdminClient
 from kubernetes import client, config
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.chart.helm import Body, Helm
+from harness.integration.admission import admission, people
+from harness.integration.groups import commit
+from harness.integration.release import as_service_account
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import World, create_namespace, open_world
+from harness.local_kubernetes.embedded import binaries
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, parse
 from sluice.cli.kubernetes import annotate_resource
@@ -26,15 +34,7 @@ from sluice.journal.audit import AuditLog
 from sluice.kube.errors import InvalidError
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
-from tests.integration.support.admission import admission, people
 from tests.integration.support.commands import sluice
-from tests.integration.support.groups import commit
-from tests.integration.support.release import as_service_account
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, create_namespace, open_world
-from tests.support.helm import Body, Helm
-from tests.support.kafka import KafkaCluster, start_cluster
 
 RECORDS = 50
 HOUR = 3_600_000
@@ -183,7 +183,7 @@ async def platform(
         for space, user in ((shop, "ann"), (other, "eve")):
             await create_namespace(here.kube, space)
             users |= await asyncio.to_thread(people, kubeconfig, space, chart, {user: ["sluice-edit"]}, tmp_path)
-        module = ("tests.integration.support.sluice_command", "operator")
+        module = ("harness.integration.sluice_command", "operator")
         watched = ",".join((here.namespace, shop, other))
         with (
             operators_permissions(kubeconfig, here.namespace, chart, tmp_path) as permissions,

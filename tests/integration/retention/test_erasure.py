@@ -15,8 +15,15 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.chart.helm import Helm
+from harness.integration.admission import admission, people
+from harness.integration.replay_world import apply, started
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.local_kubernetes.embedded import binaries
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.cli.erasure import ErasureRequest, create_erasure
@@ -26,14 +33,7 @@ from sluice.journal.audit import AuditLog
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.erasure.compaction_settings import LOWERED
 from sluice.plan.kafka_types import ConfigValue
-from tests.integration.support.admission import admission, people
 from tests.integration.support.approvals import Place
-from tests.integration.support.replay_world import apply, started
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster, start_cluster
 
 KEY = b"ann@example.com"
 VALUE = b"Ann lives in Elm Street"

@@ -29,8 +29,16 @@ from confluent_kafka.admin import (
 )
 from kubernetes import client, config
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.chart.helm import Helm
+from harness.integration.admission import admission, people
+from harness.integration.holds import config_of, tried
+from harness.integration.release import as_service_account
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World, create_namespace, open_world
+from harness.local_kubernetes.embedded import binaries
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
@@ -40,14 +48,6 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.kafka_types import AclBinding, NewTopic
-from tests.integration.support.admission import admission, people
-from tests.integration.support.holds import config_of, tried
-from tests.integration.support.release import as_service_account
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World, create_namespace, open_world
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster, start_cluster
 
 RECORDS = 200
 ATTEMPTS = 5

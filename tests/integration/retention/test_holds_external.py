@@ -12,16 +12,16 @@ from confluent_kafka import Consumer, Producer
 from confluent_kafka import TopicPartition as Place
 from confluent_kafka.admin import AlterConfigOpType, ResourceType
 
-from e2e.support.cluster import numbered
-from e2e.support.kafka import produce
+from harness.integration.holds import BROKER, PASSWORD, admin_of, config_of, every_right, tried
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, open_world
+from harness.scenarios.cluster import numbered
+from harness.scenarios.kafka import produce
+from harness.servers.kafka import KafkaCluster, start_cluster
 from sluice.api.objects import Key
 from sluice.engine.runtime.errors import WaitingError
 from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import NewTopic, TopicPartition
-from tests.integration.support.holds import BROKER, PASSWORD, admin_of, config_of, every_right, tried
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.kafka import KafkaCluster, start_cluster
 
 
 @pytest.fixture(scope="module")

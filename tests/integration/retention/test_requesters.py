@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import Helm
+from harness.integration.admission import admission
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.local_kubernetes.embedded import binaries
 from sluice.api.base import API_VERSION
 from sluice.plan.topic.requesters import confirming_users, deleter_of
-from tests.integration.support.admission import admission
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.support.helm import Helm
 
 
 async def test_the_users_who_confirm_a_change_and_delete_an_object_are_recorded(here, kubeconfig: Path, tmp_path: Path):

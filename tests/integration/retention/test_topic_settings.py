@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 
 from hack.topic_settings import FILE, ask_kafka, format_definitions
+from harness.servers.kafka import TESTED_VERSIONS, keep_tested
 from sluice.api.topic_settings import load_definitions, normalize_value
 from sluice.plan.topic.config_validation import find_faults
-from tests.support.kafka import TESTED_VERSIONS, keep_tested
 from tests.support.typed_settings import draw_settings
 
 

@@ -13,16 +13,16 @@ from typing import Any, Final
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration import groups
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, open_world
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.engine.runtime.errors import UserError
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support import groups
 from tests.integration.support.commands import sluice
 from tests.integration.support.retention_classes import quick, read_first_offset, with_classes
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.kafka import KafkaCluster
 
 __all__ = ["quick"]
 

@@ -15,16 +15,16 @@ from typing import Any
 import aiohttp
 import pytest
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.replica import Replica, running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Key
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.resync import Resync
 from sluice.tls_trust import create_client_context
-from tests.integration.support.replica import Replica, running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
 
 MANY = 200
 

@@ -9,6 +9,10 @@ from typing import Any, Final
 
 import pytest
 
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World
+from harness.servers.kafka import KafkaCluster
 from sluice.api.base import API_VERSION
 from sluice.api.crd import crds
 from sluice.api.objects import KINDS, Key
@@ -16,10 +20,6 @@ from sluice.engine.runtime.outdated_crd_detection import find_unserved_fields
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.admission.rules import ClusterView, list_refusals
 from tests.integration.support.replay_midway import annotate, begun, stopped
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World
-from tests.support.kafka import KafkaCluster
 
 NOVELTY: Final = "novelty"
 POSITION: Final = {"topics": ["orders"], "startPosition": {"from": "Earliest"}}

@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import Helm
+from harness.integration.admission import admission
+from harness.integration.replica import running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.local_kubernetes.embedded import binaries
 from sluice.api.base import API_VERSION
 from sluice.kube.errors import InvalidError
-from tests.integration.support.admission import admission
-from tests.integration.support.replica import running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.helm import Helm
 
 OF_NONE = {"clusterRef": {"name": "none"}}
 POOLS = {"nodePools": [{"name": "n", "roles": ["broker", "controller"], "replicas": 1, "storage": {"size": "1Gi"}}]}

@@ -6,14 +6,14 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from e2e.cluster.embedded import control_plane
+from harness.integration.served_crds import serve_crds
+from harness.local_kubernetes.embedded import control_plane
 from sluice.api.base import API_VERSION
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.resync import Resync
 from sluice.engine.runtime.settings import Settings
 from sluice.kube.client import Kube
-from tests.integration.support.served_crds import serve_crds
 
 SPEC = {"clusterRef": {"name": "demo"}}
 

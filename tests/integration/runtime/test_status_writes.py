@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from harness.integration.world import World
 from sluice.engine.runtime import conditions
 from sluice.kube.errors import ConflictError
-from tests.integration.support.world import World
 
 
 async def test_the_status_of_a_deleted_object_is_not_written_to_a_new_object_with_the_same_name(outside: World) -> None:

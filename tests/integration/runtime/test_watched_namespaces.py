@@ -16,19 +16,19 @@ import aiohttp
 import pytest
 from kubernetes import client, config
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.chart.helm import Helm, HelmError
+from harness.integration.release import Release, as_service_account
+from harness.integration.replica import Replica, running_replica
+from harness.integration.waiting import eventually
+from harness.integration.world import World, create_namespace
+from harness.local_kubernetes.embedded import binaries
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION, GROUP, VERSION
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.resync import Resync
 from sluice.kube.client import Kube
 from sluice.kube.remove_finalizers import remove_finalizers
-from tests.integration.support.release import Release, as_service_account
-from tests.integration.support.replica import Replica, running_replica
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, create_namespace
-from tests.support.helm import Helm, HelmError
 
 
 @dataclass

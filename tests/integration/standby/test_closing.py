@@ -18,6 +18,11 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka import TopicPartition as Offset
 
+from harness.integration.replay import wait_for_leaders
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.simulation.bucket import MemoryBucket, make_root_key
 from sluice.api.objects import Key
 from sluice.api.standby import PromotionMode
 from sluice.archive.repository import ArchiveRepository
@@ -34,11 +39,6 @@ from sluice.plan.standby.handover import FinalState, Handover, HandoverStage, Lo
 from sluice.plan.user.acl_lockout import SETTING
 from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.process import ArchiveWriter
-from tests.integration.support.replay import wait_for_leaders
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.simulation.bucket import MemoryBucket, make_root_key
-from tests.support.kafka import KafkaCluster, start_cluster
 
 REQUEST = PromotionRequest(
     id="first", mode=PromotionMode.SWITCHOVER, kafka_id="west-id", cluster="kafka/west", time_ms=0

@@ -14,14 +14,14 @@ import pytest
 import pytest_asyncio
 from confluent_kafka import Producer
 
-from e2e.support import kafka as clients
-from e2e.support.waiting import PATIENCE
+from harness.integration.regions import Region, Regions, open_regions
+from harness.integration.replay import wait_for_leaders
+from harness.scenarios import kafka as clients
+from harness.servers.object_store import S3Server
+from harness.waiting import PATIENCE
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
 from sluice.plan.erasure.compaction_settings import has_erasure_settings
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.regions import Region, Regions, open_regions
-from tests.integration.support.replay import wait_for_leaders
-from tests.support.object_store import S3Server
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(1200)]
 

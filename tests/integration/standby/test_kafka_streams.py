@@ -17,11 +17,11 @@ from bench.applications.click_producer import CLICKS
 from bench.applications.recoveries import open_regions_for, switch_over, wait_for_objects, wait_until_protected
 from bench.applications.results import count_gaps
 from bench.applications.streams import BY_TEAM, DEAD_LETTERS, NOT_A_CLICK, KafkaStreams
-from e2e.support import kafka as clients
+from harness.integration.regions import Regions
+from harness.integration.world import CLUSTER
+from harness.scenarios import kafka as clients
 from sluice.api.base import API_VERSION
 from sluice.api.group_lag import REPORT_ANNOTATION
-from tests.integration.support.regions import Regions
-from tests.integration.support.world import CLUSTER
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(900)]
 

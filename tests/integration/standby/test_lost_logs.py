@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from e2e.support import kafka as clients
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import numbered
-from tests.integration.support.regions import Region, Regions, open_regions
-from tests.integration.support.replay import wait_for_leaders
-from tests.integration.support.world import CLUSTER
-from tests.support.object_store import S3Server
+from harness.integration.regions import Region, Regions, open_regions
+from harness.integration.replay import wait_for_leaders
+from harness.integration.world import CLUSTER
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import kafka as clients
+from harness.scenarios.cluster import numbered
+from harness.servers.object_store import S3Server
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(900)]
 

@@ -13,21 +13,21 @@ from pathlib import Path
 import pytest
 import yaml
 
-from e2e.support import kafka as clients
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import numbered
-from e2e.support.waiting import PATIENCE
+from harness.integration.regions import AUTHORIZER, Region, Regions, begin_transaction, open_regions
+from harness.integration.replay import wait_for_leaders
+from harness.integration.world import CLUSTER
+from harness.manual import guides
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import kafka as clients
+from harness.scenarios.cluster import numbered
+from harness.servers.kafka import JAVA_OPTIONS, KafkaCluster, start_cluster
+from harness.servers.object_store import S3Server
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, key_of
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding, NewTopic
-from tests.integration.support import guides
-from tests.integration.support.regions import AUTHORIZER, Region, Regions, begin_transaction, open_regions
-from tests.integration.support.replay import wait_for_leaders
-from tests.integration.support.world import CLUSTER
-from tests.support.kafka import JAVA_OPTIONS, KafkaCluster, start_cluster
-from tests.support.object_store import S3Server
 
 pytestmark = pytest.mark.timeout(1400)
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.integration.regions import open_regions
+from harness.servers.object_store import S3Server
 from sluice.api.archive import VERIFY_ANNOTATION
 from sluice.api.base import API_VERSION
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.regions import open_regions
-from tests.support.object_store import S3Server
 
 
 @pytest.mark.timeout(900)

@@ -15,18 +15,18 @@ import pytest_asyncio
 import yaml
 from confluent_kafka import KafkaError, KafkaException, Producer
 
-from e2e.support import kafka as clients
-from e2e.support.checker import by_partition, check
-from e2e.support.cluster import numbered
-from e2e.support.region_clients import RegionClients, count_violations
-from e2e.support.waiting import PATIENCE
+from harness.integration.regions import Region, Regions, begin_transaction, open_regions
+from harness.integration.world import CLUSTER
+from harness.processes.lifecycle import free_port
+from harness.replay_checks.checker import by_partition, check
+from harness.scenarios import kafka as clients
+from harness.scenarios.cluster import numbered
+from harness.scenarios.region_clients import RegionClients, count_violations
+from harness.servers.object_store import S3Server
+from harness.servers.relay import Relay
+from harness.waiting import PATIENCE
 from sluice.api.objects import key_of
-from tests.integration.support.regions import Region, Regions, begin_transaction, open_regions
-from tests.integration.support.world import CLUSTER
 from tests.support.commit_metadata import encode_streams_metadata
-from tests.support.object_store import S3Server
-from tests.support.processes import free_port
-from tests.support.relay import Relay
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(1400)]
 

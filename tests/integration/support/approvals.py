@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from harness.integration.admission import Front
+from harness.integration.world import World
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.journal.audit import AuditLog
 from sluice.kube.client import Kube
-from tests.integration.support.admission import Front
-from tests.integration.support.world import World
 
 
 @dataclass

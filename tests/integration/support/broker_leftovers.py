@@ -8,12 +8,12 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import Final
 
+from harness.integration.waiting import eventually
+from harness.servers.kafka import KafkaCluster
 from sluice.journal import audit, group_snapshots, ledger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.kafka.settings import ConnectionSettings
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import KafkaCluster
 
 _OWN_TOPICS: Final = (audit.TOPIC, group_snapshots.TOPIC, ledger.TOPIC)
 """Whoever uses one of them first protects it with ACLs, which stay."""

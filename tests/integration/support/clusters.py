@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 from typing import Any, Final, cast
 
+from harness.integration.world import CLUSTER, Body, World
 from sluice.api.base import API_VERSION
 from sluice.engine.runtime.reconciler import Outcome
-from tests.integration.support.world import CLUSTER, Body, World
 
 MADE: Final = (
     ("v1", "Secret"),

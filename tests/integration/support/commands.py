@@ -7,13 +7,13 @@ import os
 import sys
 from pathlib import Path
 
+from harness.integration.world import CLUSTER, World
 from sluice.api.objects import Key
-from tests.integration.support.world import CLUSTER, World
 
 
 async def sluice(kubeconfig: Path, *arguments: str) -> tuple[int, str, str]:
     """Exit code, output and errors of the command."""
-    command = (sys.executable, "-m", "tests.integration.support.sluice_command", *arguments)
+    command = (sys.executable, "-m", "harness.integration.sluice_command", *arguments)
     environment = {**os.environ, "KUBECONFIG": str(kubeconfig), "PYTHONPATH": os.pathsep.join(sys.path)}
     pipe = asyncio.subprocess.PIPE
     process = await asyncio.create_subprocess_exec(*command, env=environment, stdout=pipe, stderr=pipe)

@@ -10,7 +10,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.configured_kafka import running_cluster
+from harness.integration.world import World
+from harness.waiting import PATIENCE
 from sluice.kube.pki import certificates_in
 from sluice.manifests.metadata import decode_secret, metadata, secret
 from sluice.tls_trust import create_client_context
@@ -19,8 +21,6 @@ from tests.integration.support.clusters import (
 )
 from tests.integration.support.loopback import Loopback
 from tests.integration.support.made_nodes import made_cluster
-from tests.integration.support.world import World
-from tests.support.configured_kafka import running_cluster
 
 HOST: Final = "kafka.example.com"
 _LOOPBACK: Final = {"type": "NodePort", "advertisedHost": "127.0.0.1"}

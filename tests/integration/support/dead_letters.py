@@ -8,11 +8,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from harness.integration.replay_world import pod, reach_phase, started
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
 from sluice.api.objects import Key
-from tests.integration.support.replay_world import pod, reach_phase, started
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 
 def total(here: World, name: str) -> float | None:

@@ -12,8 +12,10 @@ from typing import Any
 
 from confluent_kafka import Producer
 
-from e2e.support.kafka import read_topic
-from e2e.support.waiting import PATIENCE
+from harness.integration.configured_kafka import POOL, RunningCluster, RunningNode
+from harness.scenarios.kafka import read_topic
+from harness.servers.librdkafka import librdkafka_config
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.engine.cluster.failover.broker_fencing import BrokerFencer
@@ -24,8 +26,6 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.observability.events import Events
 from sluice.observability.metrics import Metrics
-from tests.support.configured_kafka import POOL, RunningCluster, RunningNode
-from tests.support.librdkafka import librdkafka_config
 
 NAMESPACE, CLUSTER = "here", "demo"
 """Those of `lay_out`."""

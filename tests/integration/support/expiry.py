@@ -6,12 +6,12 @@ from collections.abc import Mapping
 
 from kafka.protocol.consumer import OffsetCommitRequest
 
+from harness.integration.waiting import eventually
 from sluice.journal.replay_positions import ask_coordinator, read_offsets
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata
 from sluice.kafka.errors import check_error_code
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.waiting import eventually
 
 _OF_OLD = 4
 """Version of OffsetCommit that has a retention time."""

@@ -8,11 +8,11 @@ from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+from harness.integration.waiting import eventually
+from harness.processes.lifecycle import Process
+from harness.servers.relay import Relay
 from sluice.kube.client import Kube
 from sluice.manifests.tls_routes import GATEWAY_GROUP
-from tests.integration.support.waiting import eventually
-from tests.support.processes import Process
-from tests.support.relay import Relay
 
 Body = dict[str, Any]
 

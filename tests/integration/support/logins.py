@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key, parse
 from sluice.cli.user_rotate_and_revoke import request_new_keys
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
 
 SCRAM = "SCRAM-SHA-512"
 DENIED = "TOPIC_AUTHORIZATION_FAILED"

@@ -7,6 +7,8 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from ssl import SSLContext
 
+from harness.integration.configured_kafka import RunningCluster
+from harness.integration.world import World
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.log_levels import read_log_levels
 from sluice.kafka.settings import ConnectionSettings
@@ -15,8 +17,6 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, node_files
 from sluice.manifests.metadata import decode_secret
-from tests.integration.support.world import World
-from tests.support.configured_kafka import RunningCluster
 
 LISTENERS = {9090: "CONTROLLER", 9091: "REPLICATION", 9093: "TLS", 9094: "SCRAM"}
 

@@ -7,18 +7,18 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.configured_kafka import RunningCluster, RunningNode
+from harness.integration.waiting import eventually
+from harness.integration.world import Body, World
+from harness.processes.lifecycle import free_port
+from harness.servers.kafka import image_folder
+from harness.waiting import PATIENCE
 from sluice.api.cluster import NodePool, Role, Storage
 from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import files_of
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import Body, World
-from tests.support.configured_kafka import RunningCluster, RunningNode
-from tests.support.kafka import image_folder
-from tests.support.processes import free_port
 
 POOL: Final = NodePool(name="nodes", roles=[Role.BROKER, Role.CONTROLLER], replicas=3, storage=Storage(size="1Gi"))
 _AMONG_NODES: Final = {"REPLICATION", "CONTROLLER"}

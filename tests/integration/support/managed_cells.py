@@ -14,9 +14,14 @@ import yaml
 from confluent_kafka import admin as rd
 from kafka.protocol.admin import DescribeClientQuotasRequest, DescribeClientQuotasResponse
 
-from e2e.support.cluster import numbered
-from e2e.support.kafka import committed_offsets, produce, read_topic
-from e2e.support.waiting import PATIENCE
+from harness.integration.replay_world import job_of, pod
+from harness.integration.replica import Replica
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World
+from harness.scenarios.cluster import numbered
+from harness.scenarios.kafka import committed_offsets, produce, read_topic
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.capabilities import Capability
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
@@ -25,11 +30,6 @@ from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
 from sluice.plan.ownership import name_in_kafka
 from tests.integration.support.commands import sluice
-from tests.integration.support.replay_world import job_of, pod
-from tests.integration.support.replica import Replica
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 from tests.support.managed_kafka import ManagedKafka
 
 RECORDS: Final = 5

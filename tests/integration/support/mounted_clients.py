@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from tests.support.kafka import java
+from harness.servers.kafka import java
 
 _PRODUCERS: Final = """
 import java.io.*;

@@ -6,12 +6,12 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
+from harness.integration.configured_kafka import RunningCluster, RunningNode, lay_out
+from harness.integration.waiting import eventually
 from sluice.api.listener import Listener
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
-from tests.integration.support.waiting import eventually
-from tests.support.configured_kafka import RunningCluster, RunningNode, lay_out
 from tests.support.open_listener_cases import CLUSTER
 
 CONTROLLER, BROKER = 0, 100

@@ -8,12 +8,12 @@ from contextlib import asynccontextmanager
 
 from prometheus_client import CollectorRegistry
 
-from e2e.support.waiting import PATIENCE
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.engine.probe.prober import Prober
 from sluice.kafka.settings import ConnectionSettings
 from sluice.observability.metrics import ProbeMetrics
-from tests.support.kafka import KafkaCluster
 
 CLUSTER = Key("MessagingCluster", "ns", "demo")
 BROKERS = (0, 1, 2)

@@ -20,8 +20,8 @@ from kafka.protocol.producer import AddPartitionsToTxnRequest, EndTxnRequest, In
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka.record.util import calc_crc32c
 
-from e2e.support.kafka import Content
-from e2e.support.waiting import PATIENCE
+from harness.scenarios.kafka import Content
+from harness.waiting import PATIENCE
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import MOVING
 from sluice.kafka.errors import check_error_code, code_name

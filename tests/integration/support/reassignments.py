@@ -10,7 +10,11 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.waiting import eventually
+from harness.integration.world import Killed, World, open_world
+from harness.servers.kafka import KafkaCluster
+from harness.servers.librdkafka import librdkafka_config
+from harness.waiting import PATIENCE
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests import labels
@@ -20,10 +24,6 @@ from sluice.plan.kafka_types import NewTopic, TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.clusters import apply_cluster, reconcile_cluster, settle_cluster
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import Killed, World, open_world
-from tests.support.kafka import KafkaCluster
-from tests.support.librdkafka import librdkafka_config
 
 TOPIC, PARTITIONS = "orders", 8
 CONTROLLER = {"name": "c", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}

@@ -12,8 +12,11 @@ from typing import NamedTuple
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
-from e2e.support.checker import differences
-from e2e.support.waiting import PATIENCE
+from harness.integration.replay import JANUARY_2013, wait_for_leaders
+from harness.integration.waiting import eventually
+from harness.replay_checks.checker import differences
+from harness.replay_checks.dead_letters import KINDS, write_dead_letter
+from harness.waiting import PATIENCE
 from sluice.api.choices import Partitioner
 from sluice.api.objects import parse
 from sluice.kafka.admin.client import KafkaAdmin
@@ -21,12 +24,9 @@ from sluice.kafka.record_errors import ReplayError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.warnings.warning_codes import WarningCode
-from tests.integration.support.replay import JANUARY_2013, wait_for_leaders
 from tests.integration.support.replay_cases import Case
 from tests.integration.support.replay_trials import Outcome, Trials
 from tests.integration.support.replay_writing import ANY_TIME, Writer
-from tests.integration.support.waiting import eventually
-from tests.support.dead_letters import KINDS, write_dead_letter
 from tests.support.plan_warnings import warnings_of
 
 _IN_LIBRDKAFKA = {"Murmur2": "murmur2", "CRC32": "consistent", "FNV1a": "fnv1a"}

@@ -10,9 +10,9 @@ from dataclasses import replace
 from random import Random
 from typing import Any, Final
 
+from harness.replay_checks.copy_rules import EXPRESSIONS
 from tests.integration.support.raw_producer import CODECS
 from tests.integration.support.replay_cases import Bound, Case, Clock, End, Era, Override, Part, Records
-from tests.support.copy_rules import EXPRESSIONS
 
 _HOUR: Final = 3_600_000
 _MOMENTS: Final = (0, 1, 999, 1000, 60_000, _HOUR - 1, _HOUR, _HOUR + 1, 2 * _HOUR, 86_400_000, -1, -_HOUR, -5 * _HOUR)

@@ -7,13 +7,13 @@ import subprocess
 from pathlib import Path
 from typing import Any, Final
 
+from harness.integration.replay import Replay, fill, moved, read_back, records, smaller, until_moved
+from harness.integration.replay_world import apply, job_of, pod, started, topics
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import Replay, fill, moved, read_back, records, smaller, until_moved
-from tests.integration.support.replay_world import apply, job_of, pod, started, topics
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 COUNT: Final = 60_000
 """Records of the only partition of its source."""

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from e2e.support.kafka import Content, Headers
+from harness.replay_checks.copy_rules import change_headers, choose_partition, is_replayed, is_selected, keep_latest
+from harness.scenarios.kafka import Content, Headers
 from tests.integration.support.replay_cases import NAMESPACE, Bound, Case, End
-from tests.support.copy_rules import change_headers, choose_partition, is_replayed, is_selected, keep_latest
 
 SMALL: Final = 900_000
 """What lies behind a range's end is always read where it is no more than this (bytes)."""

@@ -14,9 +14,10 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
-from e2e.support.checker import differences
-from e2e.support.kafka import Content
-from e2e.support.waiting import PATIENCE
+from harness.replay_checks.checker import differences
+from harness.scenarios.kafka import Content
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import ReplayJob, parse
 from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.assignment import build_assignment, shard_starts
@@ -38,7 +39,6 @@ from sluice.worker.process import Worker
 from tests.integration.support.replay_cases import Case, Era, code, manifest, simpler
 from tests.integration.support.replay_rules import Source, Written, destination, expected, unfair
 from tests.integration.support.replay_writing import Writer, open_since, source_of, target_of
-from tests.support.kafka import KafkaCluster
 
 _AT_ONCE = 32
 

@@ -21,8 +21,11 @@ from confluent_kafka import (
 from confluent_kafka import TopicPartition as Place
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, OffsetSpec
 
-from e2e.support.kafka import Content, Headers
-from e2e.support.waiting import wait_until
+from harness.integration.waiting import eventually
+from harness.replay_checks.copy_rules import COUNT, JOB, PLACE
+from harness.scenarios.kafka import Content, Headers
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import wait_until
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
@@ -30,9 +33,6 @@ from tests.integration.support import raw_producer
 from tests.integration.support.raw_producer import Batch, Batches, Producer
 from tests.integration.support.replay_cases import Case, Clock, End, Records
 from tests.integration.support.replay_rules import Written
-from tests.integration.support.waiting import eventually
-from tests.support.copy_rules import COUNT, JOB, PLACE
-from tests.support.kafka import KafkaCluster
 
 ANY_TIME: Final = {"retention.ms": "-1", "message.timestamp.after.max.ms": str(2**63 - 1)}
 _BATCH_BYTES: Final = 900_000

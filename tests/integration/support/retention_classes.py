@@ -7,9 +7,9 @@ from typing import Any, Final
 
 import pytest
 
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster, start_cluster
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster, start_cluster
 
 QUICK: Final = {
     "log.retention.check.interval.ms": "500",

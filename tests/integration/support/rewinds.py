@@ -8,13 +8,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+from harness.integration.groups import produce, topic
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
 from sluice.api.objects import Key
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
-from tests.integration.support.groups import produce, topic
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
 
 START_MS = 1357002000000  # 2013-01-01T01:00:00Z
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
 
-from tests.support.kafka import KafkaCluster, java
+from harness.servers.kafka import KafkaCluster, java
 
 LETTERS: Final = ("errors.deadletterqueue.group.enable", "true")
 """Configuration of a topic that share groups may write dead letters to. Its name begins with ``dlq.``."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from harness.integration.configured_kafka import RunningCluster
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.supervisors import SupervisorClient
-from tests.support.configured_kafka import RunningCluster
 
 SIZE = {"storage": {"size": "1Gi"}, "replicas": 1}
 SPEC = {

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.waiting import wait_until
-from hack.supervisor import supervisor
+from harness.go_programs.supervisor import supervisor
+from harness.processes.lifecycle import Process, free_port
+from harness.waiting import wait_until
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.supervisors import SupervisorClient
 from sluice.kube import pki
 from sluice.manifests import names
-from tests.support.processes import Process, free_port
 
 TOPIC_ID = "V_f4FQ9ST9yIE8fnvvt0VQ"
 SEGMENT = "00000000000000000000.log"

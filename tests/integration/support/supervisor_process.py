@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from e2e.support.waiting import wait_until
-from hack.supervisor import supervisor
-from tests.support.processes import Process
+from harness.go_programs.supervisor import supervisor
+from harness.processes.lifecycle import Process
+from harness.waiting import wait_until
 
 
 def start_with_disk(folder: Path) -> Process:

@@ -14,11 +14,11 @@ import urllib3
 from kafka import KafkaAdminClient
 from kafka.errors import KafkaError
 
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.chart.helm import CHART
+from harness.processes.lifecycle import Process, free_port
+from harness.servers.kafka import BROKER_IMAGE, TESTED_VERSIONS, image_folder, kafka_uuid
+from harness.waiting import PATIENCE, wait_until
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.support.helm import CHART
-from tests.support.kafka import BROKER_IMAGE, TESTED_VERSIONS, image_folder, kafka_uuid
-from tests.support.processes import Process, free_port
 
 ALERTS = CHART / "rules" / "alerts.yaml"
 METRICS = {

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from hack.cache import ROOT
-from hack.jars import kafka_jars
+from harness.builds.cache import ROOT
+from harness.builds.jars import kafka_jars
+from harness.integration.configured_kafka import lay_out, running_cluster
+from harness.manual import docs
+from harness.servers.kafka import TESTED_VERSIONS
 from sluice.versions import DEFAULT_KAFKA_VERSION
-from tests.support import docs
-from tests.support.configured_kafka import lay_out, running_cluster
-from tests.support.kafka import TESTED_VERSIONS
 
 
 @pytest.fixture

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from hack.jars import kafka_jars
-from hack.kafka_corrections import DEFECTS
 from hack.kafka_defects import find_defects, original_jars
+from harness.builds.jars import kafka_jars
+from harness.builds.kafka_corrections import DEFECTS
 from sluice.versions import KAFKA_VERSIONS
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from kafka import KafkaAdminClient
 from kafka.admin import NewTopic
 
-from tests.support.kafka import KafkaCluster, start_cluster
+from harness.servers.kafka import KafkaCluster, start_cluster
 
 
 def test_a_node_serves_requests_as_soon_as_the_fixture_is_ready(kafka: KafkaCluster) -> None:

@@ -6,17 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.embedded import binaries
-from e2e.cluster.embedded.api import Api, ApiError
-from e2e.support.waiting import wait_until
+from harness.chart.helm import Helm
+from harness.integration.replay import on_kafka
+from harness.integration.shared_api_server import clean_up_api_servers, path_of
+from harness.integration.world import World
+from harness.local_kubernetes.embedded import binaries
+from harness.local_kubernetes.embedded.api import Api, ApiError
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import wait_until
 from sluice.api.base import API_VERSION
 from sluice.plan.kafka_types import AclBinding
 from tests.integration.support.broker_leftovers import expect_same_settings
-from tests.integration.support.replay import on_kafka
-from tests.integration.support.shared_api_server import clean_up_api_servers, path_of
-from tests.integration.support.world import World
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster
 
 
 @pytest.mark.parametrize("test_deletes_them", [True, False])

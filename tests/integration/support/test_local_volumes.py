@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from e2e.cluster.embedded import volumes
+from harness.local_kubernetes.embedded import volumes
 from tests.support.volumes import DISKS
 
 pytestmark = pytest.mark.skipif(not DISKS, reason="only root can mount volumes")

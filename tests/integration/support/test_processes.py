@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-from e2e.support.waiting import wait_until
-from tests.support.processes import Process
+from harness.processes.lifecycle import Process
+from harness.waiting import wait_until
 
 
 def _guarded(number: int) -> bool:

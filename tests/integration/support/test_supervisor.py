@@ -14,10 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.waiting import wait_until
-from hack.supervisor import supervisor
+from harness.go_programs.supervisor import supervisor
+from harness.processes.lifecycle import Process
+from harness.waiting import wait_until
 from tests.integration.support.supervisor_process import start_with_disk, wait_for_output
-from tests.support.processes import Process
 
 REGISTERED = (
     'echo "[BrokerLifecycleManager id=7] Successfully registered broker 7 with broker epoch 42" >$SLUICE_REGISTRATION'

@@ -9,10 +9,10 @@ from pathlib import Path
 
 from crc32c import crc32c
 
+from harness.simulation.kafka.batches import Batch, Record
+from harness.simulation.kafka.topics import print_id
 from sluice.plan.replicas.stray_folders import StrayBatch, StrayEvidence
 from tests.integration.support.supervisor_pod import CLIENT, SEGMENT, Pod, pod
-from tests.simulation.kafka.batches import Batch, Record
-from tests.simulation.kafka.topics import print_id
 
 __all__ = ["pod"]
 

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from e2e.support.waiting import wait_until
-from hack.supervisor import supervisor
-from tests.support.processes import Process
+from harness.go_programs.supervisor import supervisor
+from harness.processes.lifecycle import Process
+from harness.waiting import wait_until
 
 OPTION = "-Dlog4j2.configurationFile="
 ORIGINAL = "rootLogger.level = info\nlogger.request.name = kafka.request.logger\nlogger.request.level = warn\n"

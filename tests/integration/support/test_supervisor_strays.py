@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.supervisors import NoSupervisorError, SupervisorError
 from sluice.manifests import names

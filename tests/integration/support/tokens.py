@@ -19,9 +19,9 @@ from confluent_kafka import KafkaError, KafkaException, Producer
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
-from e2e.support.waiting import PATIENCE
+from harness.tls.certificates import CertificateAuthority
+from harness.waiting import PATIENCE
 from sluice.kube.client import Kube, path_of
-from tests.support.certificates import CertificateAuthority
 
 AUDIENCE, SECRET = "kafka-demo", "SECRET"
 

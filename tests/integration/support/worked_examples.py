@@ -24,21 +24,21 @@ from typing import Any, Final
 
 import yaml
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.chart.helm import Helm
+from harness.integration.admission import admission
+from harness.integration.replay_world import job_of, pod
+from harness.integration.replica import running_replica
+from harness.integration.served_crds import serve_crds
+from harness.integration.shared_api_server import start_shared_api_server
+from harness.integration.waiting import eventually
+from harness.integration.world import CLUSTER, World, create_namespace
+from harness.local_kubernetes.embedded import binaries
+from harness.manual.docs import ROOT
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, key_of
-from tests.integration.support.admission import admission
 from tests.integration.support.billing import EXAMPLE
-from tests.integration.support.replay_world import job_of, pod
-from tests.integration.support.replica import running_replica
-from tests.integration.support.served_crds import serve_crds
-from tests.integration.support.shared_api_server import start_shared_api_server
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import CLUSTER, World, create_namespace
-from tests.support.docs import ROOT
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster, start_cluster
 
 NAMESPACE: Final = "shop"
 GROUP = Key("ConsumerGroup", NAMESPACE, "billing")
@@ -49,7 +49,7 @@ _BROKER: Final = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS;User:admin",
 }
-_OPERATOR: Final = ("tests.integration.support.sluice_command", "operator")
+_OPERATOR: Final = ("harness.integration.sluice_command", "operator")
 _COMMAND: Final = re.compile(r"^\$ (?P<command>(?:.*\\\n)*.*)\n(?P<output>(?:(?!\$ |```).*\n)*)", re.MULTILINE)
 
 

@@ -11,8 +11,13 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.integration.groups import visible
+from harness.integration.kafka_state import wait_on_every_broker
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.local_kubernetes.embedded import binaries
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -23,11 +28,6 @@ from sluice.kafka.admin.topics import Results
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.errors import KubeError
 from sluice.plan.kafka_types import NewTopic, TopicDescription
-from tests.integration.support.groups import visible
-from tests.integration.support.kafka_state import wait_on_every_broker
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster, start_cluster
 
 MANY = 1000
 

@@ -13,8 +13,16 @@ from typing import Any
 import pytest
 from confluent_kafka import Consumer
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.chart.helm import Helm
+from harness.integration.admission import admission, people
+from harness.integration.replica import running_replica
+from harness.integration.users import config_in, logs_in, produce
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.local_kubernetes.embedded import binaries
+from harness.servers.kafka import KafkaCluster
+from harness.tls.company_pki import authority, leaf
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, parse
 from sluice.cli.user_rotate_and_revoke import request_new_keys
@@ -23,7 +31,6 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.manifests.metadata import encode_secret_data
 from sluice.plan.kafka_types import AclBinding, NewTopic
-from tests.integration.support.admission import admission, people
 from tests.integration.support.clusters import (
     apply_cluster,
     ready_condition,
@@ -33,13 +40,6 @@ from tests.integration.support.clusters import (
 from tests.integration.support.company_broker import HOST, ONE_NODE, listeners, provide
 from tests.integration.support.leaks import Leaks, metrics_of
 from tests.integration.support.logins import DENIED, SCRAM, run_key_command, secret_of
-from tests.integration.support.replica import running_replica
-from tests.integration.support.users import config_in, logs_in, produce
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.company_pki import authority, leaf
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster
 
 WORKLOADS = ["Deployment/shop", "StatefulSet/shop", "DaemonSet/shop"]
 
@@ -194,7 +194,7 @@ async def wait_for_reason(here: World, key: Key, reason: str, type_: str = "Read
 async def test_clients_are_restarted_only_for_authorized_requesters_and_no_password_is_exposed(
     kubeconfig: Path, kafka_tls: KafkaCluster, tmp_path: Path
 ) -> None:
-    chart, module = Helm(binaries.helm(), tmp_path).render(), ("tests.integration.support.sluice_command", "operator")
+    chart, module = Helm(binaries.helm(), tmp_path).render(), ("harness.integration.sluice_command", "operator")
     async with external(kubeconfig, kafka_tls) as here:
         name, leaks = f"shop-{here.namespace}", Leaks(here.kube, here.namespace)
         with running_replica(

@@ -9,6 +9,10 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
+from harness.integration.users import READ, admin_as, logs_in, own_cluster
+from harness.integration.waiting import eventually
+from harness.integration.world import World, open_world
+from harness.servers.kafka import KafkaCluster
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
@@ -16,10 +20,6 @@ from sluice.kafka.errors import KafkaError
 from sluice.kube.pki import make_authority
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user import scram
-from tests.integration.support.users import READ, admin_as, logs_in, own_cluster
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, open_world
-from tests.support.kafka import KafkaCluster
 
 
 @pytest.fixture

@@ -10,14 +10,14 @@ from typing import Any
 from urllib.request import Request, urlopen
 
 from bench.replay.peers import connect_jars
-from e2e.support.waiting import PATIENCE
+from harness.integration.replay import read_back
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.manual.guides import manifests, text_of
+from harness.processes.lifecycle import Process, free_port
+from harness.servers.kafka import LOG4J, KafkaCluster
+from harness.waiting import PATIENCE
 from sluice.api.objects import key_of
-from tests.integration.support.guides import manifests, text_of
-from tests.integration.support.replay import read_back
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.kafka import LOG4J, KafkaCluster
-from tests.support.processes import Process, free_port
 
 GUIDE = "kafka-connect.md"
 

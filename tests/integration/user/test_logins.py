@@ -18,8 +18,17 @@ from typing import Any
 import pytest
 from confluent_kafka import KafkaError, Message, Producer
 
-from e2e.cluster.embedded import binaries
-from e2e.support.waiting import PATIENCE
+from harness.chart.helm import Helm
+from harness.integration.admission import admission, people
+from harness.integration.replica import running_replica
+from harness.integration.users import POOL, admin_as, config_in, dies_at, own_cluster, produce
+from harness.integration.waiting import eventually
+from harness.integration.world import World
+from harness.local_kubernetes.embedded import binaries
+from harness.processes.lifecycle import free_port
+from harness.servers.kafka import KafkaCluster, has_java_compiler, start_cluster
+from harness.servers.relay import Relay
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.journal.audit import AuditLog
@@ -29,18 +38,9 @@ from sluice.manifests.metadata import encode_secret_data
 from sluice.plan.cluster.config.broker_config import LOGIN_CLASSES
 from sluice.plan.kafka_types import AclBinding, NewTopic
 from sluice.plan.user import old_login_removal
-from tests.integration.support.admission import admission, people
 from tests.integration.support.leaks import Leaks, metrics_of
 from tests.integration.support.logins import DENIED, SCRAM, Secret, run_key_command, secret_of
 from tests.integration.support.mounted_clients import Mount, java_producers
-from tests.integration.support.replica import running_replica
-from tests.integration.support.users import POOL, admin_as, config_in, dies_at, own_cluster, produce
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster, has_java_compiler, start_cluster
-from tests.support.processes import free_port
-from tests.support.relay import Relay
 
 WRITE = [{"resource": "Topic", "name": "bills", "pattern": "Prefixed", "operations": ["Write", "Create"]}]
 both_ways = pytest.mark.parametrize("authentication", ["TLS", SCRAM])

@@ -11,7 +11,14 @@ from typing import Any
 import pytest
 import yaml
 
-from e2e.cluster.embedded import binaries
+from harness.chart.helm import Helm
+from harness.integration.admission import admission
+from harness.integration.replica import running_replica
+from harness.integration.users import admin_as, config_in, own_cluster, produce
+from harness.integration.waiting import eventually
+from harness.integration.world import World, create_namespace
+from harness.local_kubernetes.embedded import binaries
+from harness.servers.kafka import KafkaCluster
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, key_of
 from sluice.engine.runtime.errors import UserError
@@ -19,19 +26,12 @@ from sluice.engine.user.reconciler import UserReconciler
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.cluster.storage.encryption import VOUCH_ANNOTATION
 from sluice.plan.kafka_types import NewTopic
-from tests.integration.support.admission import admission
 from tests.integration.support.clusters import (
     apply_cluster,
     ready_condition,
     reconcile_cluster,
     settle_cluster,
 )
-from tests.integration.support.replica import running_replica
-from tests.integration.support.users import admin_as, config_in, own_cluster, produce
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, create_namespace
-from tests.support.helm import Helm
-from tests.support.kafka import KafkaCluster
 
 Body = dict[str, Any]
 CLASSES = ("storage.k8s.io/v1", "StorageClass", None)

@@ -19,7 +19,15 @@ from typing import Any
 import pytest
 import yaml
 
-from e2e.support.waiting import PATIENCE
+from harness.integration.configured_kafka import RunningCluster, lay_out, running_cluster
+from harness.integration.served_crds import serve_crds
+from harness.integration.users import POOL, config_in, dies_at
+from harness.integration.waiting import eventually
+from harness.integration.world import World, create_namespace
+from harness.manual.docs import blocks
+from harness.manual.guides import text_of
+from harness.servers.kafka import image_folder, java
+from harness.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Cluster, Key, key_of, parse
 from sluice.cli.user_rotate_and_revoke import request_new_keys
@@ -40,15 +48,7 @@ from tests.integration.support.clusters import (
     reconcile_cluster,
     settle_cluster,
 )
-from tests.integration.support.guides import text_of
-from tests.integration.support.served_crds import serve_crds
 from tests.integration.support.tokens import Client, Issuer, running_issuer, token_of
-from tests.integration.support.users import POOL, config_in, dies_at
-from tests.integration.support.waiting import eventually
-from tests.integration.support.world import World, create_namespace
-from tests.support.configured_kafka import RunningCluster, lay_out, running_cluster
-from tests.support.docs import blocks
-from tests.support.kafka import image_folder, java
 
 GUIDE = text_of("tokens.md")
 FOR_PODS, BILLING, POD, FOR_COMPANY, EXPORT = map(yaml.safe_load, blocks(GUIDE, "yaml"))

@@ -12,15 +12,15 @@ import pytest
 import yaml
 from confluent_kafka import Consumer, TopicPartition
 
+from harness.integration.users import READ, config_in, consume, own_cluster, produce
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World, create_namespace
+from harness.processes.lifecycle import Process
+from harness.servers.kafka import KafkaCluster, has_java_compiler, java
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.kube.errors import KubeError
 from sluice.plan.kafka_types import AclBinding
-from tests.integration.support.users import READ, config_in, consume, own_cluster, produce
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World, create_namespace
-from tests.support.kafka import KafkaCluster, has_java_compiler, java
-from tests.support.processes import Process
 
 LIST_TOPICS = """
 import java.io.FileReader;

@@ -12,20 +12,8 @@ from typing import Any
 
 import pytest
 
-from e2e.support.waiting import wait_until
-from sluice.api.objects import Key
-from sluice.journal.audit import AuditLog
-from sluice.journal.ledger import Ledger
-from sluice.kafka.admin import requests
-from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaUnreachableError
-from sluice.kube.errors import InvalidError
-from sluice.plan.kafka_types import NewTopic
-from sluice.worker.assignment import Assignment
-from sluice.worker.errors import ExitCode
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.kafka_state import state_of, wait_on_every_broker
-from tests.integration.support.replay import (
+from harness.integration.kafka_state import state_of, wait_on_every_broker
+from harness.integration.replay import (
     KEEP,
     Replay,
     fill,
@@ -37,11 +25,23 @@ from tests.integration.support.replay import (
     smaller,
     write_secret,
 )
+from harness.integration.replay_world import job_of, plan_of, reach_phase, run_of, started
+from harness.integration.waiting import eventually_equals
+from harness.integration.world import CLUSTER, World, open_world
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import wait_until
+from sluice.api.objects import Key
+from sluice.journal.audit import AuditLog
+from sluice.journal.ledger import Ledger
+from sluice.kafka.admin import requests
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kube.errors import InvalidError
+from sluice.plan.kafka_types import NewTopic
+from sluice.worker.assignment import Assignment
+from sluice.worker.errors import ExitCode
+from sluice.worker.pace.rate import Rates
 from tests.integration.support.replay_midway import in_the_middle
-from tests.integration.support.replay_world import job_of, plan_of, reach_phase, run_of, started
-from tests.integration.support.waiting import eventually_equals
-from tests.integration.support.world import CLUSTER, World, open_world
-from tests.support.kafka import KafkaCluster, start_cluster
 
 COUNT = 30_000
 ORDERS = "orders"

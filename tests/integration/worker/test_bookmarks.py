@@ -6,12 +6,7 @@ import random
 from dataclasses import replace
 from pathlib import Path
 
-from e2e.support.waiting import PATIENCE, wait_until
-from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.source_target_offset_mapping import choose_bookmarks, translate_bookmark
-from sluice.worker.assignment import WorkerLimits
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     arrived,
     fill,
     killed_midway,
@@ -22,7 +17,12 @@ from tests.integration.support.replay import (
     read_back,
     transaction,
 )
-from tests.support.kafka import KafkaCluster
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE, wait_until
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.source_target_offset_mapping import choose_bookmarks, translate_bookmark
+from sluice.worker.assignment import WorkerLimits
+from sluice.worker.pace.rate import Rates
 
 
 def test_bookmarks_lead_to_the_same_records_though_workers_are_killed(broker: KafkaCluster, tmp_path: Path) -> None:

@@ -10,13 +10,7 @@ from typing import Any
 import pytest
 from fastavro import parse_schema, schemaless_writer
 
-from e2e.support.kafka import Content
-from e2e.support.waiting import PATIENCE, wait_until
-from sluice.plan.kafka_types import TopicPartition
-from sluice.schema.schema import Schema
-from sluice.worker.assignment import WorkerLimits
-from sluice.worker.selection.record_rules import RecordRules
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     JANUARY_2013,
     fill,
     killed_midway,
@@ -30,7 +24,13 @@ from tests.integration.support.replay import (
     records,
     transaction,
 )
-from tests.support.kafka import KafkaCluster
+from harness.scenarios.kafka import Content
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE, wait_until
+from sluice.plan.kafka_types import TopicPartition
+from sluice.schema.schema import Schema
+from sluice.worker.assignment import WorkerLimits
+from sluice.worker.selection.record_rules import RecordRules
 
 SMALL = WorkerLimits(
     transaction_bytes=4_000, buffer_bytes=20_000, fetch_bytes=5_000, request_bytes=5_000, stall_seconds=30

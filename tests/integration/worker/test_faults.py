@@ -13,13 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.waiting import PATIENCE, wait_until
-from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.kafka_types import PartitionDescription, TopicPartition
-from sluice.worker.assignment import KafkaAccess, WorkerLimits
-from sluice.worker.errors import ExitCode
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     Replay,
     arrived,
     fill,
@@ -32,9 +26,15 @@ from tests.integration.support.replay import (
     read_back,
     until_moved,
 )
-from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.processes import free_port
-from tests.support.relay import Relay
+from harness.processes.lifecycle import free_port
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.servers.relay import Relay
+from harness.waiting import PATIENCE, wait_until
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.kafka_types import PartitionDescription, TopicPartition
+from sluice.worker.assignment import KafkaAccess, WorkerLimits
+from sluice.worker.errors import ExitCode
+from sluice.worker.pace.rate import Rates
 
 COUNT = 60_000
 SMALL = WorkerLimits(

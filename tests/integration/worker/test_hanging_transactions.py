@@ -13,6 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from harness.integration.replay import fill, make_replay, make_topic, on_kafka, read_back, records
+from harness.servers.kafka import KafkaCluster
 from sluice.kafka.records.producer_header import seal_batch
 from sluice.kafka.replay_positions import Position, ShardTransactions
 from sluice.kafka.settings import ConnectionSettings
@@ -21,8 +23,6 @@ from sluice.kafka.wire.fetch_produce import PRODUCE, BatchToSend, produce_reques
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment
-from tests.integration.support.replay import fill, make_replay, make_topic, on_kafka, read_back, records
-from tests.support.kafka import KafkaCluster
 from tests.unit.worker.selection.fetched_batches import batch
 
 BY_NAME = 11

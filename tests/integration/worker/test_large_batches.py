@@ -5,10 +5,7 @@ from __future__ import annotations
 import random
 from pathlib import Path
 
-from e2e.support.checker import check
-from e2e.support.waiting import PATIENCE
-from sluice.worker.assignment import WorkerLimits
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     JANUARY_2013,
     killed_midway,
     make_replay,
@@ -17,7 +14,10 @@ from tests.integration.support.replay import (
     read_back,
     records,
 )
-from tests.support.kafka import KafkaCluster
+from harness.replay_checks.checker import check
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
+from sluice.worker.assignment import WorkerLimits
 
 SIZE = 100_000
 A_BATCH = 4

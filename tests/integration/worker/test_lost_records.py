@@ -7,14 +7,14 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.integration.replay import Replay, fill, make_replay, make_topic, on_kafka, producer, read_back
+from harness.servers.kafka import KafkaCluster, start_cluster
+from harness.waiting import PATIENCE, wait_until
 from sluice.journal.replay_positions import recommit_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.time_lookup import LATEST
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.errors import ExitCode
-from tests.integration.support.replay import Replay, fill, make_replay, make_topic, on_kafka, producer, read_back
-from tests.support.kafka import KafkaCluster, start_cluster
 
 
 def with_end(replay: Replay, end: int) -> Replay:

@@ -19,18 +19,7 @@ import pytest
 from confluent_kafka import Consumer
 from confluent_kafka import TopicPartition as ConsumedPartition
 
-from e2e.support.waiting import PATIENCE, wait_until
-from sluice.api.base import API_VERSION
-from sluice.api.objects import Key
-from sluice.journal.replay_positions import commit_positions, read_offsets
-from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.offset_metadata import event_time_of
-from sluice.worker.assignment import Partitioning, WorkerLimits
-from sluice.worker.errors import ExitCode
-from sluice.worker.pace.original_timing import Rhythm
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     JANUARY_2013,
     Replay,
     arrived,
@@ -44,10 +33,21 @@ from tests.integration.support.replay import (
     records,
     smaller,
 )
-from tests.integration.support.replay_world import acls, apply, job_of, pod, reach_phase, run_of, started, topics
-from tests.integration.support.waiting import eventually, eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.replay_world import acls, apply, job_of, pod, reach_phase, run_of, started, topics
+from harness.integration.waiting import eventually, eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE, wait_until
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Key
+from sluice.journal.replay_positions import commit_positions, read_offsets
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.offset_metadata import event_time_of
+from sluice.worker.assignment import Partitioning, WorkerLimits
+from sluice.worker.errors import ExitCode
+from sluice.worker.pace.original_timing import Rhythm
+from sluice.worker.pace.rate import Rates
 
 
 def test_a_rate_limited_worker_commits_its_records_and_follows_a_changed_limit(

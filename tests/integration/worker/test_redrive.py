@@ -14,13 +14,7 @@ import pytest
 from kafka import KafkaAdminClient
 from kafka.structs import TopicPartition as KafkaPlace
 
-from e2e.support.kafka import Content
-from e2e.support.waiting import PATIENCE, wait_until
-from sluice.api.objects import Key
-from sluice.kube.errors import InvalidError
-from sluice.plan.kafka_types import NewTopic
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     JANUARY_2013,
     KEEP,
     fill,
@@ -31,11 +25,17 @@ from tests.integration.support.replay import (
     smaller,
     wait_for_leaders,
 )
-from tests.integration.support.replay_world import acls, pod, reach_phase, run_of, started
+from harness.integration.replay_world import acls, pod, reach_phase, run_of, started
+from harness.integration.waiting import eventually_equals
+from harness.integration.world import World
+from harness.scenarios.kafka import Content
+from harness.servers.kafka import KafkaCluster, has_java_compiler
+from harness.waiting import PATIENCE, wait_until
+from sluice.api.objects import Key
+from sluice.kube.errors import InvalidError
+from sluice.plan.kafka_types import NewTopic
+from sluice.worker.pace.rate import Rates
 from tests.integration.support.share_group import LETTERS, reject_all
-from tests.integration.support.waiting import eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster, has_java_compiler
 
 Headers = Sequence[tuple[str, bytes]]
 COUNT = "sluice-replay-count"

@@ -12,12 +12,7 @@ from typing import Any
 import pytest
 from kafka.partitioner.default import murmur2
 
-from e2e.support.kafka import Content
-from sluice.api.objects import Key
-from sluice.kube.errors import InvalidError
-from sluice.plan.kafka_types import NewTopic
-from sluice.worker.assignment import Partitioning, WorkerLimits
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     KEEP,
     fill,
     killed_midway,
@@ -26,14 +21,19 @@ from tests.integration.support.replay import (
     read_back,
     records,
 )
-from tests.integration.support.replay_world import (
+from harness.integration.replay_world import (
     pod,
     reach_phase,
     started,
     topics,
 )
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.world import World
+from harness.scenarios.kafka import Content
+from harness.servers.kafka import KafkaCluster
+from sluice.api.objects import Key
+from sluice.kube.errors import InvalidError
+from sluice.plan.kafka_types import NewTopic
+from sluice.worker.assignment import Partitioning, WorkerLimits
 
 SMALL = WorkerLimits(transaction_bytes=10_000, buffer_bytes=60_000, fetch_bytes=30_000, request_bytes=10_000)
 

@@ -10,13 +10,8 @@ from typing import Any
 
 import pytest
 
-from e2e.support.waiting import PATIENCE
-from sluice.api.objects import Key
-from sluice.worker.errors import ExitCode
-from sluice.worker.pace.rate import Rates
-from tests.integration.support.replay import Replay, fill, moved, outcome, read_back, records, smaller, until_moved
-from tests.integration.support.replay_midway import in_the_middle
-from tests.integration.support.replay_world import (
+from harness.integration.replay import Replay, fill, moved, outcome, read_back, records, smaller, until_moved
+from harness.integration.replay_world import (
     Deaths,
     acls,
     apply,
@@ -27,9 +22,14 @@ from tests.integration.support.replay_world import (
     started,
     topics,
 )
-from tests.integration.support.waiting import eventually_equals
-from tests.integration.support.world import World
-from tests.support.kafka import KafkaCluster
+from harness.integration.waiting import eventually_equals
+from harness.integration.world import World
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE
+from sluice.api.objects import Key
+from sluice.worker.errors import ExitCode
+from sluice.worker.pace.rate import Rates
+from tests.integration.support.replay_midway import in_the_middle
 
 COUNT = 10_000
 """Records of each source."""

@@ -13,7 +13,10 @@ from pathlib import Path
 import pytest
 from kafka.record import MemoryRecords
 
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.integration.replay import make_replay, make_topic, on_kafka, producer, read_back, records
+from harness.integration.waiting import eventually
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE, wait_until
 from sluice.kafka.record_errors import DoubtError, FencedError, PositionLostError, RefusedError
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.kafka.replay_positions import Position
@@ -29,9 +32,6 @@ from sluice.worker.partition import BatchDestination, Outbox
 from sluice.worker.selection.selected_batches import OutputBatch
 from sluice.worker.sink import BatchSink
 from sluice.worker.source import WantedBatches
-from tests.integration.support.replay import make_replay, make_topic, on_kafka, producer, read_back, records
-from tests.integration.support.waiting import eventually
-from tests.support.kafka import KafkaCluster
 from tests.unit.worker.selection.fetched_batches import batch
 
 pytestmark = pytest.mark.usefixtures("broker", "old")

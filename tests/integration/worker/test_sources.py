@@ -20,7 +20,11 @@ from kafka import KafkaAdminClient
 from kafka.record import MemoryRecords
 from kafka.structs import TopicPartition as KafkaPlace
 
-from e2e.support.waiting import PATIENCE, wait_until
+from harness.integration.replay import JANUARY_2013, make_topic, on_kafka, producer, read_back
+from harness.servers.kafka import KafkaCluster
+from harness.simulation.bucket import MemoryBucket
+from harness.simulation.filled_archive import FilledArchive, read_as_chunks
+from harness.waiting import PATIENCE, wait_until
 from sluice.kafka.record_errors import DeniedError, DoubtError
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.kafka.settings import ConnectionSettings
@@ -36,10 +40,6 @@ from sluice.worker.errors import RangeLostError
 from sluice.worker.kafka_source import KafkaSource
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.source import BatchSource, FetchedBatches, MissingOffsets, WantedBatches
-from tests.integration.support.replay import JANUARY_2013, make_topic, on_kafka, producer, read_back
-from tests.simulation.bucket import MemoryBucket
-from tests.support.filled_archive import FilledArchive, read_as_chunks
-from tests.support.kafka import KafkaCluster
 
 pytestmark = pytest.mark.usefixtures("broker")
 """Shared brokers are paused during files whose tests don't name them, and `getfixturevalue` doesn't count."""

@@ -13,16 +13,8 @@ import pytest
 from kafka import KafkaAdminClient
 from kafka.structs import TopicPartition as KafkaPlace
 
-from e2e.support.waiting import PATIENCE, wait_until
-from sluice.kafka.record_errors import DoubtError
-from sluice.kafka.replay_positions import Position, ShardTransactions
-from sluice.plan.kafka_types import NewTopic, TopicPartition
-from sluice.worker.assignment import KafkaAccess, WorkerLimits
-from sluice.worker.errors import ExitCode
-from sluice.worker.pace.rate import Rates
-from sluice.worker.process import Worker
-from tests.integration.support.groups import delete_group
-from tests.integration.support.replay import (
+from harness.integration.groups import delete_group
+from harness.integration.replay import (
     JANUARY_2013,
     arrived,
     fill,
@@ -37,7 +29,15 @@ from tests.integration.support.replay import (
     smaller,
     until_moved,
 )
-from tests.support.kafka import KafkaCluster
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE, wait_until
+from sluice.kafka.record_errors import DoubtError
+from sluice.kafka.replay_positions import Position, ShardTransactions
+from sluice.plan.kafka_types import NewTopic, TopicPartition
+from sluice.worker.assignment import KafkaAccess, WorkerLimits
+from sluice.worker.errors import ExitCode
+from sluice.worker.pace.rate import Rates
+from sluice.worker.process import Worker
 
 
 @pytest.mark.parametrize("version", [1, 2])

@@ -10,15 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.checker import check
-from e2e.support.kafka import Content
-from e2e.support.waiting import PATIENCE, wait_until
-from sluice.plan.kafka_types import TopicPartition
-from sluice.worker.assignment import KafkaAccess, WorkerLimits
-from sluice.worker.errors import ExitCode
-from sluice.worker.pace.rate import Rates
-from sluice.worker.selection.record_rules import BytesMatch, RecordRules
-from tests.integration.support.replay import (
+from harness.integration.replay import (
     JANUARY_2013,
     Replay,
     arrived,
@@ -36,7 +28,15 @@ from tests.integration.support.replay import (
     transaction,
     until_moved,
 )
-from tests.support.kafka import KafkaCluster
+from harness.replay_checks.checker import check
+from harness.scenarios.kafka import Content
+from harness.servers.kafka import KafkaCluster
+from harness.waiting import PATIENCE, wait_until
+from sluice.plan.kafka_types import TopicPartition
+from sluice.worker.assignment import KafkaAccess, WorkerLimits
+from sluice.worker.errors import ExitCode
+from sluice.worker.pace.rate import Rates
+from sluice.worker.selection.record_rules import BytesMatch, RecordRules
 
 KILLS = int(os.environ.get("SLUICE_TEST_KILLS", "20"))
 """How often a worker is killed in the middle. docs/development/testing.md says how to have it more often."""

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import TypeAdapter
 
+from harness.simulation.kubernetes.cel import compile_expression
 from sluice.api.duration import DURATION, Duration, in_short, is_duration_in_cel, length_in_cel, milliseconds
-from tests.simulation.kubernetes.cel import compile_expression
 
 
 @given(st.integers(0, 10**13))

@@ -10,8 +10,8 @@ from pathlib import PurePosixPath
 
 import pytest
 
-from e2e.support.releases import RELEASES, is_known
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
+from harness.scenarios.releases import RELEASES, is_known
 from sluice.api.base import ClusterReference
 
 

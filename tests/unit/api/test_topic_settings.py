@@ -6,13 +6,13 @@ import json
 
 import pytest
 
+from harness.simulation.kafka.errors import RefusalError
+from harness.simulation.kafka.settings import TOPIC_SETTINGS, parse
 from sluice.api.retention import AppliedRetention
 from sluice.api.topic import TopicSpec
 from sluice.api.topic_settings import load_definitions, normalize_value
 from sluice.plan.topic.config_validation import find_faults
 from sluice.versions import KAFKA_VERSIONS
-from tests.simulation.kafka.errors import RefusalError
-from tests.simulation.kafka.settings import TOPIC_SETTINGS, parse
 from tests.support.typed_settings import draw_settings
 
 WEEK = "604800000"

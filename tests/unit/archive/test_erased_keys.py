@@ -9,12 +9,12 @@ import pytest
 from crc32c import crc32c
 from kafka.record.default_records import DefaultRecordBatch
 
+from harness.simulation.archive_builder import ArchivedRecord, make_batch, parse_batches
 from sluice.archive.erased_keys import erase_key, remove_erased
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import DELETE_HORIZON, LOG_APPEND_TIME, TRANSACTIONAL, split_batches
 from sluice.kafka.records.compression import CODEC_NAMES
 from sluice.plan.archive.commits import PartitionId
-from tests.support.archives import ArchivedRecord, make_batch, parse_batches
 
 PLACE = PartitionId("orders-id", 0)
 RECORDS = [

@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from harness.archive_checks import independent_reader
+from harness.archive_checks.independent_reader import IndependentReader
+from harness.simulation.archive_builder import START_MS, ArchiveBuilder, ArchivedRecord, read_archived
+from harness.simulation.bucket import MemoryBucket, make_root_key
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.kafka_types import AclBinding
-from tests.simulation.bucket import MemoryBucket, make_root_key
-from tests.support import independent_reader
-from tests.support.archives import START_MS, ArchiveBuilder, ArchivedRecord, read_archived
-from tests.support.independent_reader import IndependentReader
 from tests.unit.archive.samples import ORDERS, ROOT_KEY
 
 STORED = Path(__file__).parent / "format_1"

@@ -13,6 +13,9 @@ from pathlib import Path
 
 import pytest
 
+from harness.archive_checks.independent_reader import IndependentReader
+from harness.simulation.archive_builder import START_MS, ArchiveBuilder, ArchivedRecord, read_archived
+from harness.simulation.bucket import MemoryBucket, MemoryVault, StoredVersion
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import ArchiveKeyError
 from sluice.archive.repository import ArchiveRepository
@@ -21,9 +24,6 @@ from sluice.archive.upkeep.reencryption import remove_erased_records
 from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import KeyId, PartitionId
-from tests.simulation.bucket import MemoryBucket, MemoryVault, StoredVersion
-from tests.support.archives import START_MS, ArchiveBuilder, ArchivedRecord, read_archived
-from tests.support.independent_reader import IndependentReader
 
 STORED = Path(__file__).parent / "format_1_vault"
 ORDERS = "T3JkZXJzT3JkZXJzT3JkZQ"

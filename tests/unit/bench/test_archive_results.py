@@ -10,7 +10,7 @@ from bench.archive.results import compute_figures, list_missed
 from bench.archive.scene import BenchRestore
 from bench.archive.worst_moment import find_worst_moment
 from bench.earlier_release import CURRENT
-from e2e.support.kafka import Read
+from harness.scenarios.kafka import Read
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.worker.assignment import Assignment, KafkaAccess, Slice, TopicRoute

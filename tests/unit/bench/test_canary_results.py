@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 from bench.canary.results import Results, compute_figures, describe
-from e2e.canary.bad_changes import KEYED_PRODUCER
-from e2e.canary.clients import find_coordinator_partition, name_for_each_coordinator, parse_log
-from e2e.canary.outages import Outage, find_outages, measure_span
-from e2e.canary.trial import Findings
+from harness.canary.bad_changes import KEYED_PRODUCER
+from harness.canary.clients import find_coordinator_partition, name_for_each_coordinator, parse_log
+from harness.canary.outages import Outage, find_outages, measure_span
+from harness.canary.trial import Findings
 
 
 def make_entry(**findings: Any) -> dict[str, Any]:

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from bench.chaos.results import Leg, Results
-from e2e.chaos.experiment import Recovery
+from harness.chaos.experiment import Recovery
 
 
 def _leg(seed: int, whole: float, *violations: str) -> Leg:

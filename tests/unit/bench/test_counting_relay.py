@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock, call, patch
 import pytest
 
 from bench.archive.counting_relay import CountingRelay
-from tests.support.processes import free_port
+from harness.processes.lifecycle import free_port
 
 
 class EchoingHandler(BaseHTTPRequestHandler):

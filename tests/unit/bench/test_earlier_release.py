@@ -14,8 +14,8 @@ from bench.earlier_release import (
     make_environment,
     take_turns,
 )
-from e2e.support.environment import ROOT
-from e2e.support.releases import FOURTH, is_known
+from harness.scenarios.environment import ROOT
+from harness.scenarios.releases import FOURTH, is_known
 from sluice import __version__
 
 PROGRAM = "import bench, sluice; print(sluice.__version__, sluice.__file__, bench.__file__, sep='\\n')"

@@ -7,8 +7,8 @@ import pytest
 
 from bench.simulation import histories, rediscovery
 from bench.simulation.__main__ import main
-from e2e.support.releases import THIRD, is_known
-from tests.simulation.coverage.pairs import list_pairs
+from harness.scenarios.releases import THIRD, is_known
+from harness.simulation.coverage.pairs import list_pairs
 
 FIRST = 2_000_001
 

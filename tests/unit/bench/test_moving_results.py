@@ -14,7 +14,7 @@ from bench.moving import __main__ as benchmark
 from bench.moving.conversions import Body, convert_input
 from bench.moving.fields import ConversionOutput, FieldFate, convert_in_process, find_fates
 from bench.moving.serving import choose_different
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 from tests.unit.plan.importing.strimzi_objects import (
     MUTUAL,
     PLAIN,

@@ -8,8 +8,8 @@ import pytest
 
 from bench.tests import __main__ as benchmark
 from bench.tests.results import SUM, add_up, record_suite
-from hack.cache import ROOT
 from hack.suites import EVERY_SUITE
+from harness.builds.cache import ROOT
 
 NAMES = [suite.name for suite in EVERY_SUITE]
 

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
+from harness.manual.docs import ROOT
 from sluice.api.objects import clusters_of
 from sluice.browse.cluster_and_topic_lookup import TopicPlace
 from sluice.browse.search_topic_sampling import SearchContext
@@ -14,7 +15,6 @@ from sluice.plan.browse.decoding import RecordSchemas
 from sluice.plan.browse.search_progress import SearchProgress
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
-from tests.support.docs import ROOT
 
 FEBRUARY = 1_359_676_800_000
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+from harness.servers.schema_registry import StandInRegistry, serve
 from sluice.api.objects import Key
 from sluice.api.schema import SchemaStatus, TopicSchema
 from sluice.browse.schemas import find_topic_schemas
@@ -11,7 +12,6 @@ from sluice.plan.browse.decoding import RecordDecoder
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.schema.compatibility import hash_text
 from sluice.schema.schema_text_and_versions import SchemaText
-from tests.support.schema_registry import StandInRegistry, serve
 
 FOLLOW = {"format": "Avro", "framing": "Confluent", "keyFraming": "Confluent", "registry": "Follow"}
 

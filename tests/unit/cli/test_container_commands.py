@@ -11,7 +11,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 from sluice.manifests.archives import writer_program
 from sluice.worker.errors import ExitCode
 

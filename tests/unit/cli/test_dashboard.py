@@ -17,7 +17,7 @@ import aiohttp
 import pytest
 import yaml
 
-from e2e.support.browser import read_dashboard
+from harness.scenarios.browser import read_dashboard
 from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStatus
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason

@@ -5,10 +5,10 @@ import json
 import pytest
 import yaml
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 from sluice.api.objects import Key
 from sluice.cli.status import format_objects
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 
 THERE = f"{CLUSTER.namespace}/{CLUSTER.name}"
 

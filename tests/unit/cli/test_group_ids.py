@@ -1,7 +1,7 @@
 """Whoever confuses a ConsumerGroup's name with its group id is told the other one."""
 
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
 
 
 def test_group_show_and_a_rewind_name_what_was_meant():

@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import parse
 from sluice.cli import user_rotate_and_revoke
 from sluice.cli.user_rotate_and_revoke import describe_confirmed, request_new_keys
@@ -20,7 +21,6 @@ from tests.unit.engine.user.users import (
     put_user,
     reconcile_user,
 )
-from tests.unit.engine.world import World
 
 
 async def revoke(world: World) -> int:

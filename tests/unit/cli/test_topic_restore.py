@@ -11,6 +11,7 @@ import pytest
 import typer
 import yaml
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.cli import kubernetes as cli_kubernetes
 from sluice.cli import topic_restore
@@ -23,7 +24,6 @@ from tests.unit.engine.window.windows import (
     read_config,
     settle_all,
 )
-from tests.unit.engine.world import World
 
 ORDERS = Key("Topic", "ns", "orders")
 Output = pytest.CaptureFixture[str]

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner, Result
 
+from harness.manual.docs import understood
 from sluice.cli import group_redrive, group_replay
 from sluice.cli.main import app
 from sluice.cli.replay import create, prompts
@@ -23,7 +24,6 @@ from sluice.plan.warnings.stored_warnings import (
     serialize_warnings,
 )
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
-from tests.support.docs import understood
 
 Body = dict[str, Any]
 MAIN = {"name": "main", "namespace": "kafka"}

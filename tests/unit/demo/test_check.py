@@ -9,7 +9,7 @@ import pytest
 
 from demo.check import check_restore, judge
 from demo.flights import Event
-from e2e.support.kafka import Read
+from harness.scenarios.kafka import Read
 
 START = datetime.datetime(2013, 2, 1, tzinfo=datetime.UTC)
 END = datetime.datetime(2013, 3, 1, tzinfo=datetime.UTC)

@@ -2,8 +2,8 @@
 
 import pytest
 
-from e2e.support.kafka import Read
-from e2e.support.region_clients import Acknowledgement, ConsumedBatch, RegionClients, count_violations
+from harness.scenarios.kafka import Read
+from harness.scenarios.region_clients import Acknowledgement, ConsumedBatch, RegionClients, count_violations
 
 
 def make_clients(written: str, time: float, committed: str, uncommitted: str = "") -> RegionClients:

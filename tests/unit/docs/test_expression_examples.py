@@ -11,11 +11,11 @@ import pytest
 import typer.main
 import yaml
 
+from harness.manual import docs
 from sluice.cel.expressions import VARIABLES
 from sluice.cel.operations import CelType
 from sluice.cel.parser import CelParser
 from sluice.cli.main import app
-from tests.support import docs
 from tests.unit.docs.expression_examples import EXAMPLES, Selects
 
 _FIELD = re.compile(r"(?<![\w./:'-])(?:has\()?value(?:\.\??[a-z_]|\[)")

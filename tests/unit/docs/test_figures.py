@@ -9,7 +9,7 @@ from typing import Final
 
 import pytest
 
-from tests.support.docs import ROOT
+from harness.manual.docs import ROOT
 
 TEXT: Final = (ROOT / "bench" / "README.md").read_text(encoding="utf-8")
 

@@ -6,7 +6,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 
 
 def test_every_script_that_a_message_or_the_manual_names_is_in_the_brokers_image(tmp_path: Path) -> None:

@@ -7,8 +7,8 @@ from typing import Final
 
 import pytest
 
+from harness.manual.docs import PAGES, ROOT
 from sluice.api.objects import KINDS
-from tests.support.docs import PAGES, ROOT
 
 _VERBS: Final = "annotate|delete|describe|edit|explain|get|label|patch|wait"
 _NAMES: Final = "|".join(f"{kind.lower()}s?" for kind in KINDS)

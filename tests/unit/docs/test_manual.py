@@ -13,10 +13,10 @@ import pytest
 import yaml
 
 from hack.suites import BY_NAME
+from harness.manual import docs
+from harness.manual.docs import PAGES, ROOT
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, parse
-from tests.support import docs
-from tests.support.docs import PAGES, ROOT
 
 Schema = dict[str, Any]
 VALUES: Final = yaml.safe_load((ROOT / "helm" / "sluice" / "values.yaml").read_text(encoding="utf-8"))

@@ -9,10 +9,10 @@ from urllib.parse import unquote, urlsplit
 
 import pytest
 
-from hack.cache import ROOT
 from hack.docs_site.build import build_site
 from hack.docs_site.navigation import derive_navigation
 from hack.docs_site.pages import MERMAID_SCRIPT, ManualError, read_pages
+from harness.builds.cache import ROOT
 
 
 def write_repository(root: Path, files: dict[str, str]) -> Path:

@@ -9,10 +9,10 @@ from typing import Final, NamedTuple
 
 import pytest
 
+from harness.manual import docs
+from harness.manual.docs import ROOT
 from sluice.api.reasons import Reason
 from sluice.cli.dashboard import manual
-from tests.support import docs
-from tests.support.docs import ROOT
 
 INDEX: Final = ROOT / "docs" / "troubleshooting" / "README.md"
 PAGES: Final = {path: path.read_text(encoding="utf-8") for path in sorted(INDEX.parent.glob("*.md"))}

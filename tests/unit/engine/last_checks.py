@@ -16,9 +16,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from unittest.mock import patch
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.engine.runtime.errors import UserError, WaitingError
-from tests.unit.engine.world import World
 
 
 @dataclass(frozen=True, kw_only=True)

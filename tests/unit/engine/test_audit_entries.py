@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World
 from sluice.api.certificates import KeysStatus, Subject
 from sluice.api.erasure import ErasurePhase, ErasureResult
 from sluice.api.failover import UncleanElectionRecord
@@ -28,7 +29,6 @@ from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.cluster.keys.rotations import Rotation
 from sluice.plan.user.rotation import RotationAct
 from tests.unit.engine.bodies import topic
-from tests.unit.engine.world import NOW, World
 from tests.unit.journal.audit_admin import Admin
 
 OF_DEMO = {"clusterRef": {"name": "demo"}}

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, lose_connection
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
@@ -21,7 +22,6 @@ from tests.unit.engine.hold import holds
 from tests.unit.engine.hold.holds import no_pauses
 from tests.unit.engine.replay.replays import JOB, LOGIN, make_replay_world, put_cluster
 from tests.unit.engine.replay.rewind.rewinds import add_rewind
-from tests.unit.engine.world import CLUSTER, World, lose_connection
 
 __all__ = ["no_pauses"]
 

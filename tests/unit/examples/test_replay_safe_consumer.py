@@ -9,7 +9,7 @@ import textwrap
 import pytest
 import yaml
 
-from tests.support.docs import ROOT, blocks
+from harness.manual.docs import ROOT, blocks
 
 EXAMPLE = ROOT / "examples" / "replay-safe-consumer"
 GUIDE = (ROOT / "docs" / "guides" / "replay-safe-consumers.md").read_text(encoding="utf-8")

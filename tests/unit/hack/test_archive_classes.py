@@ -6,7 +6,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from tests.support.kafka import BROKER_IMAGE
+from harness.servers.kafka import BROKER_IMAGE
 
 ENTRYPOINT = """#!/bin/sh
 [ "$NODE_ID" = 0 ] || { echo "node 1 has no memory"; exit 1; }

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.waiting import wait_until
 from hack import phases
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
+from harness.waiting import wait_until
 
 NEVER = 600
 """Seconds for which the processes of these tests sleep."""

@@ -14,11 +14,11 @@ from pathlib import Path
 import pytest
 
 from hack import images
-from hack.builders import JAVA, PYTHON, Base, Docker, modest_limits
-from hack.cache import cached_folder, cached_state, locked
 from hack.clean import removable, remove_docker_images
 from hack.images import Image, ensure, inputs_hash
 from hack.libraries import LEFT_OUT
+from harness.builds.builders import JAVA, PYTHON, Base, Docker, modest_limits
+from harness.builds.cache import cached_folder, cached_state, locked
 from sluice import __version__
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 
 IMAGE, MACHINE = ROOT / "requirements.lock", ROOT / "requirements-dev.lock"
 

@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from e2e.cluster.embedded import binaries
-from e2e.support import releases
 from hack import release
+from harness.local_kubernetes.embedded import binaries
+from harness.manual.docs import PAGES, ROOT
+from harness.scenarios import releases
 from sluice import __version__
 from sluice.versions import KAFKA_VERSIONS
-from tests.support.docs import PAGES, ROOT
 
 REGISTRY = "registry.example/team"
 

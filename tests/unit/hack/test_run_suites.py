@@ -11,9 +11,9 @@ from unittest.mock import patch
 import pytest
 
 from hack import ci, run_suites
-from hack.cache import ROOT
 from hack.phases import Result
 from hack.suites import BY_NAME, PARTS
+from harness.builds.cache import ROOT
 
 NAMES = [part.name for part in PARTS]
 

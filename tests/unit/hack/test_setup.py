@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 from tests.support.played_docker import NO_DAEMON
 
 JAVA = "echo java.base@25.0.3; echo jdk.compiler@25.0.3"
@@ -31,7 +31,7 @@ class PlayedMachine:
         (folder / "hack").mkdir()
         script = (ROOT / "hack" / "setup.sh").read_text()
         (folder / "hack" / "setup.sh").write_text(script.replace(":/usr/sbin:/sbin", ""))
-        for name in ("e2e", "operator", "hack/uv.lock", "requirements-dev.lock", "pyproject.toml", "setup.py"):
+        for name in ("harness", "operator", "hack/uv.lock", "requirements-dev.lock", "pyproject.toml", "setup.py"):
             (folder / name).symlink_to(ROOT / name)
         (folder / ".python-version").write_text(f"{PYTHON_VERSION}\n")
         for name in ("awk", "cat", "cut", "df", "dirname", "env", "sed", "sha256sum", "sort", "tail"):

@@ -8,8 +8,8 @@ from fnmatch import filter as matching
 
 import pytest
 
-from hack.cache import ROOT
 from hack.suites import BY_NAME, CORE, EVERY_SUITE, LEVELS, PARTS, SIMULATION, SKIPS, SUITES, names_test
+from harness.builds.cache import ROOT
 
 FILES = [
     str(path.relative_to(ROOT))

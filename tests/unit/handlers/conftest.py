@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.handlers.index_and_admission_dispatch import Dispatcher
-from tests.unit.engine.world import World
 from tests.unit.handlers.watch_events import Send
 
 

@@ -8,6 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.runtime.resync import Resync
 from sluice.handlers import index_and_admission_dispatch
 from sluice.handlers.admission_server import VALIDATION_PATHS, make_review_callback
@@ -15,7 +16,6 @@ from sluice.kube.errors import InvalidError
 from sluice.plan.admission_verdict import AdmissionVerdict
 from tests.unit.engine.bodies import topic
 from tests.unit.engine.cluster.clusters import make_cluster_body
-from tests.unit.engine.world import World
 from tests.unit.handlers.watch_events import TOPIC_SPEC, body
 
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import aiohttp
 
+from harness.processes.lifecycle import free_port
 from sluice.handlers.admission_server import AdmissionServer
-from tests.support.processes import free_port
 
 
 async def test_it_takes_the_review_of_a_replay_with_thousands_of_partitions() -> None:

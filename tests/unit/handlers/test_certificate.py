@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.kubernetes import WEBHOOK_CONFIGURATION
 from sluice.api.objects import Key
 from sluice.handlers.webhook_certificate import WebhookCertificate, make_webhook_certificate, needs_new_certificate
-from tests.simulation.kubernetes import WEBHOOK_CONFIGURATION
 from tests.unit.engine.bodies import namespace
-from tests.unit.engine.world import World
 
 NOW = datetime.datetime.now(datetime.UTC)
 NAMES = ["sluice-webhook.sluice.svc", "sluice-webhook.sluice.svc.cluster.local"]

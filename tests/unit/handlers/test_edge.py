@@ -11,13 +11,13 @@ import kopf
 import pytest
 from kopf._core.actions.invocation import invoke
 
+from harness.simulated_engine.world import World
 from sluice.api.base import REQUESTED_BY
 from sluice.api.objects import Key
 from sluice.handlers.admission import record_requester
 from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from sluice.handlers.kinds import validate
 from sluice.plan.admission_verdict import AdmissionVerdict
-from tests.unit.engine.world import World
 from tests.unit.handlers.watch_events import CLUSTER, TOPIC_SPEC, Send, body
 
 

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.servers.schema_registry import StandInRegistry
+from harness.simulated_engine.world import CLUSTER
 from sluice.api.objects import Key
 from sluice.engine.replay.planning import frozen_plan
 from sluice.handlers import expressions
-from tests.support.schema_registry import StandInRegistry
 from tests.unit.cel.typed_orders import AVRO, JSON, make_record
 from tests.unit.engine.replay.planning.schema_versions import FOLLOW, MIGRATE, list_versions, register
 from tests.unit.engine.replay.replays import JOB, make_replay_world, put_cluster, put_object, put_topic, start_replay
-from tests.unit.engine.world import CLUSTER
 
 REFERENCE = {"name": CLUSTER.name, "namespace": CLUSTER.namespace}
 WRONG = {"value": {"cel": "value.id == 17"}}

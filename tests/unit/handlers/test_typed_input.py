@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.topics import ORDERS, Topics, to_topic_key
 from sluice.api.objects import Key
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.topics import ORDERS, Topics, to_topic_key
 
 TOPIC = to_topic_key(ORDERS)
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.handlers.index_and_admission_dispatch import Dispatcher
-from tests.unit.engine.world import World
 from tests.unit.handlers.watch_events import Send, body
 
 SPEC = {"version": "4.4.0", "listeners": [{"name": "tls", "port": 9093}]}

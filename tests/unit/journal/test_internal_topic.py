@@ -7,6 +7,7 @@ import uuid
 
 import pytest
 
+from harness.simulation.kafka import Kafka, Network
 from sluice.journal import internal_topic
 from sluice.journal.group_snapshots import TOPIC as SNAPSHOTS
 from sluice.journal.group_snapshots import SnapshotTopic
@@ -14,7 +15,6 @@ from sluice.journal.internal_topic import InternalTopic
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
-from tests.simulation.kafka import Kafka, Network
 
 NAME = "sluice-replay-ledger"
 

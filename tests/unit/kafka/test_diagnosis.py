@@ -6,10 +6,10 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from harness.tls.certificates import CertificateAuthority
 from sluice.kafka.connection_diagnosis import diagnose_connection
 from sluice.kafka.errors import NOT_ACCEPTED
 from sluice.kafka.settings import ConnectionSettings
-from tests.support.certificates import CertificateAuthority
 from tests.unit.worker.copying import Brokers
 
 LOGIN = {"sasl_mechanism": "PLAIN", "username": "sluice", "password": "mistyped"}

@@ -2,13 +2,13 @@
 
 from unittest.mock import AsyncMock
 
+from harness.simulated_engine.world import World
+from harness.simulation.kafka import Commit
 from sluice.kafka.errors import ResultsByKey, error_from_code
 from sluice.kafka.read_inventory import take_inventory, topic_facts
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.importing.from_kafka import Importer
 from sluice.plan.kafka_types import PartitionDescription, Reassignment, TopicDescription, TopicPartition
-from tests.simulation.kafka import Commit
-from tests.unit.engine.world import World
 
 
 def test_replicas_that_a_reassignment_removes_arent_counted() -> None:

@@ -21,6 +21,7 @@ from kafka.protocol.metadata import MetadataRequest
 import sluice.journal
 import sluice.kafka
 import sluice.worker
+from harness.simulated_engine.world import ADDRESS, World
 from sluice.api.reasons import Reason
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import RequestChannel
@@ -40,7 +41,6 @@ from sluice.plan.kafka_types import (
     TopicPartition,
     TransactionListing,
 )
-from tests.unit.engine.world import ADDRESS, World
 
 GUARDED: Final = ConnectionSettings(bootstrap_servers=("nowhere:9092",), read_only=True)
 PLACE: Final = TopicPartition("orders", 0)

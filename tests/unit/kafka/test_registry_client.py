@@ -10,11 +10,11 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from harness.servers.schema_registry import StandInRegistry, serve
+from harness.simulated_engine.world import CLUSTER, World
+from harness.tls.certificates import CertificateAuthority
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kafka import schema_registry
-from tests.support.certificates import CertificateAuthority
-from tests.support.schema_registry import StandInRegistry, serve
-from tests.unit.engine.world import CLUSTER, World
 
 CA = CertificateAuthority("registry")
 PAIR = CA.issue("server")

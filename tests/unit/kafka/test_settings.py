@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from harness.tls.certificates import CertificateAuthority
 from sluice.api.reasons import Reason
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.principal_names import own_names
 from sluice.kafka.settings import ConnectionSettings, with_port
-from tests.support.certificates import CertificateAuthority
 
 
 def test_secrets_are_not_printed() -> None:

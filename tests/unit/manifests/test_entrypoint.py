@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 from sluice.worker.errors import ExitCode
 
 ENTRYPOINT = ROOT / "broker_image" / "entrypoint.sh"

@@ -6,9 +6,9 @@ import sys
 
 import pytest
 
+from harness.servers.trace_collector import running_collector
 from sluice.engine.runtime.settings import Settings
 from sluice.observability.tracing import FinishedSpan, ReplayTrace, find_trace_variables, open_span_sender
-from tests.support.trace_collector import running_collector
 
 ENDPOINT = "OTEL_EXPORTER_OTLP_ENDPOINT"
 URL = "http://127.0.0.1:4318"

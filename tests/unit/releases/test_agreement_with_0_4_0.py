@@ -3,7 +3,9 @@
 from contextlib import suppress
 from dataclasses import replace
 
-from e2e.support.releases import FOURTH
+from harness.scenarios.releases import FOURTH
+from harness.simulated_engine.world import CLUSTER, KilledError
+from harness.simulation.bucket import MemoryBucket, make_root_key
 from sluice.api.standby import PromotionMode
 from sluice.archive.repository import ArchiveRepository
 from sluice.journal.standby_record import StandbyRecords
@@ -15,11 +17,9 @@ from sluice.plan.standby.handover import (
     PrimaryReport,
     PromotionRequest,
 )
-from tests.simulation.bucket import MemoryBucket, make_root_key
 from tests.support.released_code import run_in_release
 from tests.unit.engine.restore.restores import advance, check_restored, restart_operator, story
 from tests.unit.engine.standby.standbys import change_handover, promote, read_handover, start_standby
-from tests.unit.engine.world import CLUSTER, KilledError
 
 
 def copy_objects(bucket):

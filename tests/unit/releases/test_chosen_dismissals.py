@@ -2,14 +2,14 @@
 
 import pytest
 
+from harness.simulation.kubernetes.chart import load_crds
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import ExternalCluster
+from harness.simulation.subjects.contracts.model import list_records
+from harness.simulation.subjects.letters.mornings import Team
+from harness.simulation.subjects.replays.episodes import apply_topic
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.journal import ledger
-from tests.simulation.kubernetes.chart import load_crds
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import ExternalCluster
-from tests.simulation.subjects.contracts.model import list_records
-from tests.simulation.subjects.letters.mornings import Team
-from tests.simulation.subjects.replays.episodes import apply_topic
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.support.released_code import run_in_release
 
 LETTERS = 10

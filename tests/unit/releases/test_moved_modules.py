@@ -1,7 +1,7 @@
 """Current code can import the modules of an earlier release, although they have moved since."""
 
-from e2e.support.environment import ROOT
-from e2e.support.moved_modules import list_moved_modules
+from harness.scenarios.environment import ROOT
+from harness.scenarios.moved_modules import list_moved_modules
 from tests.support.released_code import run_in_release
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.support.releases import FIRST, FOURTH, SECOND, THIRD
+from harness.scenarios.releases import FIRST, FOURTH, SECOND, THIRD
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_rewind import RewindStatus
 from sluice.journal.ledger import LedgerEntry, LedgerState

@@ -10,7 +10,7 @@ from dataclasses import replace
 import pytest
 from pydantic import TypeAdapter
 
-from e2e.support.releases import FOURTH, PREVIOUS
+from harness.scenarios.releases import FOURTH, PREVIOUS
 from sluice.api.standby import PromotionMode
 from sluice.engine.standby.workers import build_standby_assignment
 from sluice.journal.restore_record import RestoreRecords, encode_record

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from e2e.support.releases import FOURTH
+from harness.scenarios.releases import FOURTH
 from sluice.api.objects import Key
 from sluice.api.replay_redrive import Destination
 from sluice.journal.ledger import LedgerEntry, LedgerState

@@ -8,7 +8,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from e2e.support.releases import FOURTH
+from harness.scenarios.releases import FOURTH
+from harness.simulated_engine.world import ADDRESS, CLUSTER
+from harness.simulation.archive_builder import read_archived
+from harness.simulation.kafka.groups import Commit
 from sluice.journal.group_snapshots import parse_valid_snapshot
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecords, RestoreStage
@@ -25,8 +28,6 @@ from sluice.plan.standby.offset_map import MappedPartition, OffsetMapPage, parse
 from sluice.plan.standby.record import PartitionFill
 from sluice.worker.assignment import Assignment, Slice
 from sluice.worker.restore.options import RestoreOptions
-from tests.simulation.kafka.groups import Commit
-from tests.support.archives import read_archived
 from tests.support.released_code import run_in_release
 from tests.support.restore_points import take_point
 from tests.unit.engine.archive.archives import open_bucket
@@ -39,7 +40,6 @@ from tests.unit.engine.restore.restores import (
     story,
 )
 from tests.unit.engine.standby.standbys import FOLLOW, promote
-from tests.unit.engine.world import ADDRESS, CLUSTER
 from tests.unit.releases.samples import SAMPLES, fill_bucket
 
 ORDERS = SAMPLES["topic_ids"]["orders"]

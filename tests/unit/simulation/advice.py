@@ -4,8 +4,8 @@ import re
 import shlex
 from collections import Counter
 
+from harness.simulation.subjects.contracts.model import list_records
 from sluice.api.objects import Key
-from tests.simulation.subjects.contracts.model import list_records
 
 NAMESPACE = "shop"
 _COMMAND = re.compile(

@@ -2,8 +2,8 @@
 
 import json
 
+from harness.simulation.subjects.contracts.model import list_records
 from sluice.api.objects import Key
-from tests.simulation.subjects.contracts.model import list_records
 
 JOB = Key("ReplayJob", "shop", "hopeless")
 

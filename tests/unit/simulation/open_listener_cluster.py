@@ -2,9 +2,9 @@
 
 from contextlib import contextmanager
 
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.own_cluster import OwnCluster
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.own_cluster import OwnCluster
 
 ONE_NODE = 2
 TLS = {"name": "tls", "port": 9093}

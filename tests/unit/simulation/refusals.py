@@ -1,7 +1,7 @@
 """Make the simulated Kubernetes refuse the operator's writes, and read the cluster's message about it."""
 
-from tests.simulation.kubernetes import OPERATOR, ApiError
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.kubernetes import OPERATOR, ApiError
+from harness.simulation.subjects.cluster import CLUSTER
 
 
 def refuse(simulation, kind, prefix=""):

@@ -11,18 +11,18 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from harness.simulation.kubernetes.values import matches_labels
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from harness.simulation.subjects.endpoints.certificates import DAY, find_fault, issue
+from harness.simulation.subjects.endpoints.cluster import PublishedCluster
+from harness.simulation.subjects.endpoints.company import put_secret
+from harness.simulation.subjects.standby import STANDBY
+from harness.tls.company_pki import Issued
 from sluice.api.objects import Key
 from sluice.kube.pki import key_pem_of
 from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.plan.doctor.object_advice import diagnose_object
-from tests.simulation.kubernetes.values import matches_labels
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
-from tests.simulation.subjects.endpoints.certificates import DAY, find_fault, issue
-from tests.simulation.subjects.endpoints.cluster import PublishedCluster
-from tests.simulation.subjects.endpoints.company import put_secret
-from tests.simulation.subjects.standby import STANDBY
-from tests.support.company_pki import Issued
 
 NAME = "my-cluster-kafka-bootstrap"
 SERVICE = Key("Service", CLUSTER.namespace, NAME)

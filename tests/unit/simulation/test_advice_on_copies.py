@@ -5,13 +5,13 @@ from collections import Counter
 
 import pytest
 
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import ExternalCluster
+from harness.simulation.subjects.contracts.model import list_records
+from harness.simulation.subjects.replays.episodes import KEEP, apply_topic
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import ExternalCluster
-from tests.simulation.subjects.contracts.model import list_records
-from tests.simulation.subjects.replays.episodes import KEEP, apply_topic
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.unit.simulation.advice import Reader, count_values, wait_until
 
 COPY = "replay create again --cluster kafka/demo --source orders --target found"

@@ -5,11 +5,11 @@ from collections import Counter
 
 import pytest
 
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import ExternalCluster
-from tests.simulation.subjects.letters.mornings import Team
-from tests.simulation.subjects.replays.workers import ReplayWorkers
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import ExternalCluster
+from harness.simulation.subjects.letters.mornings import Team
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from tests.unit.simulation.advice import Reader, wait_until
 
 REDRIVE = "replay create back --cluster kafka/demo --dead-letters-of orders --accept-reordering"

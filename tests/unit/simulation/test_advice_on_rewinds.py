@@ -4,11 +4,11 @@ import re
 
 import pytest
 
+from harness.simulation.simulation import INTERRUPTED, Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.replays.episodes import KEEP
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key
-from tests.simulation.simulation import INTERRUPTED, Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.replays.episodes import KEEP
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.unit.simulation.advice import NAMESPACE, Reader, wait_until
 
 GROUP = Key("ConsumerGroup", NAMESPACE, "billing")

@@ -6,17 +6,17 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.simulation import ViolationError
+from harness.simulation.subjects.ages import erasures
+from harness.simulation.subjects.ages.traffic import CUSTOMERS, DAY, HOUR, LEDGER, ORDERS
+from harness.simulation.subjects.archives.storage import ARCHIVE
 from sluice.archive.catalog.unreadable_chunks import UnreadableObjects
 from sluice.archive.keys.keyrings import Keyrings
 from sluice.archive.upkeep import reencryption
 from sluice.engine.archive import expiry
 from sluice.engine.archive.expired_object_deletion import DailyDeletions
 from sluice.plan.archive.expiry import plan_expiry
-from tests.simulation.history import story
-from tests.simulation.simulation import ViolationError
-from tests.simulation.subjects.ages import erasures
-from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, HOUR, LEDGER, ORDERS
-from tests.simulation.subjects.archives.storage import ARCHIVE
 
 
 @pytest.fixture

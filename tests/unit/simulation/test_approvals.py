@@ -4,11 +4,11 @@ import json
 
 import pytest
 
+from harness.simulation.simulation import Simulation, ViolationError
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.shown_plans import check_shown_filters
 from sluice.api.objects import Key
 from sluice.plan.replay.description import selection
-from tests.simulation.simulation import Simulation, ViolationError
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.shown_plans import check_shown_filters
 
 CREATE = ("replay", "create", "fix", "-n", "shop", "--cluster", f"{CLUSTER.namespace}/{CLUSTER.name}")
 COPY = (*CREATE, "--source", "orders", "--target", "fixed")

@@ -1,7 +1,7 @@
 """Stories of an Archive that is older than its keep, or has lost a pack."""
 
-from tests.simulation.history import story
-from tests.simulation.subjects.archives.storage import ARCHIVE
+from harness.simulation.history import story
+from harness.simulation.subjects.archives.storage import ARCHIVE
 
 
 def test_the_oldest_point_stays_whole_while_kafka_deletes_the_records_that_it_has():

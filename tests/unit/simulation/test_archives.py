@@ -4,12 +4,12 @@ import math
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.missing_records import list_entries_for_newest_point
+from harness.simulation.subjects.archives.storage import ARCHIVE
+from harness.simulation.subjects.cluster import CLUSTER
 from sluice.api.objects import Key
 from sluice.plan.warnings.warning_codes import WarningCode
-from tests.simulation.history import story
-from tests.simulation.missing_records import list_entries_for_newest_point
-from tests.simulation.subjects.archives.storage import ARCHIVE
-from tests.simulation.subjects.cluster import CLUSTER
 from tests.support.plan_warnings import texts_of
 
 

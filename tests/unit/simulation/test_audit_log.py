@@ -2,10 +2,10 @@
 
 import json
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from sluice.api.objects import Key
 from sluice.journal.audit import TOPIC as AUDIT
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 
 LEDGER = Key("Topic", "shop", "ledger")
 HOUR = 3600

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 from sluice.engine.cluster.replicas.rebalance_previews import RebalancePreviews
 from sluice.plan.replicas.rebalance_report import preview_name
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
 
 SIX_BROKERS = 11
 """The seed of a cluster with two brokers in each of three zones."""

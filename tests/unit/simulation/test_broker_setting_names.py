@@ -2,8 +2,8 @@
 
 from unittest.mock import patch
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 
 ADVICE = "retention.ms in spec.config is a topic setting, which brokers ignore: set log.retention.ms instead"
 

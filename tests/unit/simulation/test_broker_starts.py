@@ -4,14 +4,14 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.own_cluster import OwnCluster
+from harness.simulation.subjects.own_cluster.starts import BrokerStarts
 from sluice.api.objects import Key
 from sluice.kafka.errors import BrokerStartingError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.single_requests import connect_to_topic
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.own_cluster import OwnCluster
-from tests.simulation.subjects.own_cluster.starts import BrokerStarts
 
 
 def build_simulation(nodes):

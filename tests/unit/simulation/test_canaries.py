@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.operations.cluster import PROMPTLY, SAMPLE_INTERVAL, SAMPLING
+from harness.simulation.history import story
+from harness.simulation.subjects.operations.cluster import PROMPTLY, SAMPLE_INTERVAL, SAMPLING
 
 
 def _list_setbacks(simulation):

@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.simulation import Simulation, ViolationError
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.themes import THEMES
+from harness.simulation.history import story
+from harness.simulation.simulation import Simulation, ViolationError
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.themes import THEMES
 
 THREE_COMBINED_NODES = 95
 

@@ -6,6 +6,12 @@ from datetime import UTC, datetime
 
 import pytest
 
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.letters.mornings import Team
+from harness.simulation.subjects.replays.episodes import apply_topic, run_replay
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import parse
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.engine.runtime.restores import RestoreLookup
@@ -13,12 +19,6 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import error_from_code
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.restored_topics import RestoredTopics
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.letters.mornings import Team
-from tests.simulation.subjects.replays.episodes import apply_topic, run_replay
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.unit.simulation.dismissals import JOB, count_waiting, list_facts
 
 TOPIC_AUTHORIZATION_FAILED = 29

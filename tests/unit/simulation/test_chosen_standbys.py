@@ -3,13 +3,13 @@
 import hashlib
 from contextlib import contextmanager
 
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.archives.storage import ARCHIVE
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.standby.changes import PrimaryChanges
-from tests.simulation.subjects.standby.clients import MovingClients
-from tests.simulation.subjects.standby.outages import SiteOutages
-from tests.simulation.subjects.standby.sites import LEDGER, Sites
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.archives.storage import ARCHIVE
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.standby.changes import PrimaryChanges
+from harness.simulation.subjects.standby.clients import MovingClients
+from harness.simulation.subjects.standby.outages import SiteOutages
+from harness.simulation.subjects.standby.sites import LEDGER, Sites
 
 EXTERNAL = 1
 """A seed with two external clusters."""

@@ -1,7 +1,7 @@
 """Deleting a cluster that is protected, or in use."""
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 
 
 def test_a_protected_cluster_stays_and_one_that_is_in_use_goes_with_a_warning():

@@ -1,8 +1,8 @@
 """A compacted topic whose class and own settings want different times of compaction."""
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 
 CUSTOMERS = Key("Topic", "shop", "customers")
 

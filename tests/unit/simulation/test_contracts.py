@@ -6,6 +6,12 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.simulation import ViolationError
+from harness.simulation.subjects.cluster import CLUSTER_REF
+from harness.simulation.subjects.contracts.model import TEXTS
+from harness.simulation.subjects.contracts.registries import register
+from harness.simulation.subjects.contracts.schemas import ORDERS
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.cel import expression_fix_suggestions, type_rules
@@ -20,12 +26,6 @@ from sluice.plan.schema import compatibility
 from sluice.plan.topic.partitioners import DeliveryVerdict
 from sluice.schema import avro_encoding
 from sluice.schema.record_schema_version_lookup import VersionFinder
-from tests.simulation.history import story
-from tests.simulation.simulation import ViolationError
-from tests.simulation.subjects.cluster import CLUSTER_REF
-from tests.simulation.subjects.contracts.model import TEXTS
-from tests.simulation.subjects.contracts.registries import register
-from tests.simulation.subjects.contracts.schemas import ORDERS
 
 _REGISTERS = 6
 """A seed with which the Topic registers its versions."""

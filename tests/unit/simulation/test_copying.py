@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.kafka import NewRecord
-from tests.simulation.subjects.copying.specs import write_time
-from tests.support.copy_rules import PLACE
+from harness.replay_checks.copy_rules import PLACE
+from harness.simulation.history import story
+from harness.simulation.kafka import NewRecord
+from harness.simulation.subjects.copying.specs import write_time
 
 
 def _empty(simulation, *partitions):

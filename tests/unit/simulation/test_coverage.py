@@ -1,13 +1,13 @@
 """No spec field is forgotten by the simulation, and the measure of that tells drawn fields from others."""
 
-from tests.simulation.coverage.fields import FieldRecorder, list_fields
-from tests.simulation.coverage.misreading import find_dependent_check
-from tests.simulation.coverage.undrawn import UNDRAWN
-from tests.simulation.coverage.witnesses import read_witnesses
-from tests.simulation.history import story
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.topics import ORDERS, to_topic_key
-from tests.simulation.themes import LENGTHS, THEMES, TURNS
+from harness.simulation.coverage.fields import FieldRecorder, list_fields
+from harness.simulation.coverage.misreading import find_dependent_check
+from harness.simulation.coverage.undrawn import UNDRAWN
+from harness.simulation.coverage.witnesses import read_witnesses
+from harness.simulation.history import story
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.topics import ORDERS, to_topic_key
+from harness.simulation.themes import LENGTHS, THEMES, TURNS
 
 
 def test_each_spec_field_is_drawn_or_has_a_reason():

@@ -7,18 +7,18 @@ from contextlib import aclosing
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import ExternalCluster
+from harness.simulation.subjects.contracts.model import list_records
+from harness.simulation.subjects.letters.mornings import ENDINGS, Team
+from harness.simulation.subjects.replays.episodes import run_replay
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.journal import ledger, ledger_copy
 from sluice.journal.internal_topic import InternalTopic
 from sluice.plan.group import oldest_dead_letter
-from tests.simulation.history import story
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import ExternalCluster
-from tests.simulation.subjects.contracts.model import list_records
-from tests.simulation.subjects.letters.mornings import ENDINGS, Team
-from tests.simulation.subjects.replays.episodes import run_replay
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 
 
 @pytest.mark.parametrize("ending", ENDINGS)

@@ -2,16 +2,16 @@
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.contracts.model import list_records
+from harness.simulation.subjects.letters.mornings import Team
+from harness.simulation.subjects.replays.episodes import apply_topic, run_replay
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import parse
 from sluice.cli import group_dismiss
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.plan.replay.description.replay import describe_replay
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.contracts.model import list_records
-from tests.simulation.subjects.letters.mornings import Team
-from tests.simulation.subjects.replays.episodes import apply_topic, run_replay
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.unit.simulation.dismissals import JOB, count_waiting, list_facts
 
 ALL_WAITING = {"mode": "Dismiss", "source": {"deadLettersOf": "orders", "range": {"from": {"at": "Waiting"}}}}

@@ -2,10 +2,10 @@
 
 from contextlib import contextmanager
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.production.drains import ANNOTATION
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.production.drains import ANNOTATION
 
 CORDON = "cordoned.log.dirs"
 WITHOUT_RACKS, IN_ZONES = 4, 30

@@ -2,15 +2,15 @@
 
 import pytest
 
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.replays.episodes import KEEP
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key
 from sluice.cli.replay import dry_run_replacement
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.replays.episodes import KEEP
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.unit.simulation.advice import Reader, count_values
 
 COPY = "replay create again --cluster kafka/demo --source orders --target found"

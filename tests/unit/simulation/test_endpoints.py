@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.endpoints.listeners import DrawnListener, Login
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.endpoints.listeners import DrawnListener, Login
 
 _LISTENER = DrawnListener(
     "tls", {"type": "ClusterIP", "port": 9093}, Login({"authentication": "TLS"}, Key("User", "shop", "app"))

@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.topics import CUSTOMERS
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.topics import CUSTOMERS
 
 DIRTY_RATIO, MIN_LAG, MAX_LAG = "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms"
 

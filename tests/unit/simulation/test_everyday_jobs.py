@@ -5,12 +5,12 @@ import shlex
 
 import pytest
 
+from harness.manual import docs
+from harness.simulation.history import story
+from harness.simulation.kafka import NewRecord
+from harness.simulation.subjects.cluster import CLUSTER_REF
+from harness.simulation.subjects.replays.episodes import apply_topic
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.kafka import NewRecord
-from tests.simulation.subjects.cluster import CLUSTER_REF
-from tests.simulation.subjects.replays.episodes import apply_topic
-from tests.support import docs
 
 
 @pytest.fixture

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.kubernetes.evictions import may_evict
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.history import story
+from harness.simulation.kubernetes.evictions import may_evict
+from harness.simulation.subjects.cluster import CLUSTER
 
 THREE_COMBINED_NODES = 95
 FOUR_BROKERS = 26

@@ -5,14 +5,14 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.archives.storage import ARCHIVE
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.standby.changes import PrimaryChanges
-from tests.simulation.subjects.standby.clients import MovingClients
-from tests.simulation.subjects.standby.outages import SiteOutages
-from tests.simulation.subjects.standby.sites import ORDERS, Sites
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.archives.storage import ARCHIVE
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.standby.changes import PrimaryChanges
+from harness.simulation.subjects.standby.clients import MovingClients
+from harness.simulation.subjects.standby.outages import SiteOutages
+from harness.simulation.subjects.standby.sites import ORDERS, Sites
 
 EXTERNAL = 1
 """A seed with two external clusters."""

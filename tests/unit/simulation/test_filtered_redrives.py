@@ -6,18 +6,18 @@ from datetime import UTC, datetime
 
 import pytest
 
+from harness.replay_checks.dead_letters import write_dead_letter
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, ExternalCluster
+from harness.simulation.subjects.contracts.model import list_records
+from harness.simulation.subjects.letters.mornings import Team
+from harness.simulation.subjects.replays.episodes import run_replay
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key
 from sluice.engine.replay import cleanup
 from sluice.plan import offset_ranges
 from sluice.plan.replay.position import handled_offsets
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, ExternalCluster
-from tests.simulation.subjects.contracts.model import list_records
-from tests.simulation.subjects.letters.mornings import Team
-from tests.simulation.subjects.replays.episodes import run_replay
-from tests.simulation.subjects.replays.workers import ReplayWorkers
-from tests.support.dead_letters import write_dead_letter
 
 
 @pytest.fixture

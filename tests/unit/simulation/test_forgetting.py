@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 import pytest
 
+from harness.simulation.history import _draw_acts
+from harness.simulation.simulation import Simulation
+from harness.simulation.themes import THEMES
 from sluice.api.objects import KINDS, Key
-from tests.simulation.history import _draw_acts
-from tests.simulation.simulation import Simulation
-from tests.simulation.themes import THEMES
 
 LIMITED = (
     "AuditService._written",

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.production.pod_status import State
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.production.pod_status import State
 
 SEED = 3
 FOUR_BROKERS = 4

@@ -7,10 +7,10 @@ import sys
 
 import pytest
 
-from tests.simulation.history import draw, repeat, shrink
-from tests.simulation.subject import Subject, action
-from tests.simulation.themes import COMMON, THEMES
-from tests.support.docs import ROOT
+from harness.manual.docs import ROOT
+from harness.simulation.history import draw, repeat, shrink
+from harness.simulation.subject import Subject, action
+from harness.simulation.themes import COMMON, THEMES
 
 _HISTORIES = {
     "topics": 4,
@@ -30,7 +30,7 @@ _OTHER_THEMES = [theme for theme in THEMES if theme not in " ".join(_HISTORIES).
 @pytest.mark.parametrize(("themes", "count"), [*_HISTORIES.items(), (" ".join(_OTHER_THEMES), len(_OTHER_THEMES))])
 def test_drawn_histories_break_no_promise(themes, count):
     # In a process of its own, which fixes the order of sets.
-    command = [sys.executable, "-m", "tests.simulation", "--json", f"--histories={count}", "--theme", *themes.split()]
+    command = [sys.executable, "-m", "harness.simulation", "--json", f"--histories={count}", "--theme", *themes.split()]
     if themes == "standby":  # seed 1 draws several promotions, which take too long
         command.append("--seed=3")
     ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
@@ -89,7 +89,7 @@ def test_an_epilogue_ends_some_histories_and_changes_no_other_act(monkeypatch, s
 
 
 def test_checks_import_none_of_the_decisions_that_they_judge():
-    files = sorted((ROOT / "tests" / "simulation" / "subjects").rglob("*.py"))
+    files = sorted((ROOT / "harness" / "simulation" / "subjects").rglob("*.py"))
     nodes = [node for file in files for node in ast.walk(ast.parse(file.read_text()))]
     names = [f"{node.module}.{one.name}" for node in nodes if isinstance(node, ast.ImportFrom) for one in node.names]
     names += [one.name for node in nodes if isinstance(node, ast.Import) for one in node.names]

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.simulation.kafka import NO_TIMESTAMP, Commit, Kafka, Network, NewRecord, RefusalError
 from sluice.journal.internal_topic import InternalTopic
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
@@ -15,7 +16,6 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment, KafkaAccess, Slice, TopicRoute, WorkerLimits
 from sluice.worker.process import Worker
-from tests.simulation.kafka import NO_TIMESTAMP, Commit, Kafka, Network, NewRecord, RefusalError
 
 ADDRESS = "kafka.example:9092"
 ORDERS = TopicPartition("orders", 0)

@@ -4,10 +4,10 @@ from datetime import UTC, datetime
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.users.promises import USERS, to_secret_key
 from sluice.plan.doctor.object_advice import diagnose_object
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.users.promises import USERS, to_secret_key
 
 WITHOUT_KEYS = 1
 """A seed whose cluster begins without ``spec.keys``."""

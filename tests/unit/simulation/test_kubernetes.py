@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.simulation.kubernetes import OPERATOR, WEBHOOK_CONFIGURATION, ApiServer, KubectlError, cel, chart
+from harness.simulation.kubernetes.webhooks import make_webhooks
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.engine.runtime.outdated_crd_detection import await_crds
 from sluice.kube.errors import ForbiddenError, UnavailableError
 from sluice.manifests.hold_policy import hold_policy
-from tests.simulation.kubernetes import OPERATOR, WEBHOOK_CONFIGURATION, ApiServer, KubectlError, cel, chart
-from tests.simulation.kubernetes.webhooks import make_webhooks
 
 
 def make_topic(name="orders", **metadata):

@@ -1,8 +1,8 @@
 """Consumers that only seem to be too slow, or stuck."""
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
-from tests.simulation.subjects.lag import ANALYTICS, CLICKS, GROUP, TRACKER
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from harness.simulation.subjects.lag import ANALYTICS, CLICKS, GROUP, TRACKER
 
 
 def test_nobody_is_slowed_for_consumers_that_work_off_a_quiet_partition_first():

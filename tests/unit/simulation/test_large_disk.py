@@ -2,10 +2,10 @@
 
 from contextlib import contextmanager
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.production.layout import DISK_GIB
-from tests.simulation.subjects.production.machines import find_claim_name
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.production.layout import DISK_GIB
+from harness.simulation.subjects.production.machines import find_claim_name
 
 WITHOUT_RACKS, IN_ZONES = 4, 11
 """Seeds of clusters with four brokers that have no racks, and with two brokers in each of three zones."""

@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 from sluice.kafka.supervisors import SupervisorError
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
 
 
 def list_kept(simulation):

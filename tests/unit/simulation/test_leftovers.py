@@ -1,9 +1,9 @@
 """Stories of records that remain in stray folders, and on the volumes of removed brokers."""
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.production.requests import read_audit, run_node_command
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.production.requests import read_audit, run_node_command
 
 
 def count_entries(simulation):

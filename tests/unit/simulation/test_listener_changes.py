@@ -4,11 +4,11 @@ import random
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from harness.simulation.subjects.endpoints.listeners import DrawnListener, Login
+from harness.simulation.subjects.users.credentials import read_secret
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
-from tests.simulation.subjects.endpoints.listeners import DrawnListener, Login
-from tests.simulation.subjects.users.credentials import read_secret
 
 SEED = 3
 

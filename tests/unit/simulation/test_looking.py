@@ -6,10 +6,10 @@ import zlib
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.kafka import NewRecord
-from tests.simulation.subjects.cluster import CLUSTER_REF
-from tests.simulation.subjects.replays.episodes import apply_topic
+from harness.simulation.history import story
+from harness.simulation.kafka import NewRecord
+from harness.simulation.subjects.cluster import CLUSTER_REF
+from harness.simulation.subjects.replays.episodes import apply_topic
 
 
 def test_a_search_is_incomplete_while_an_open_transaction_hides_a_match():

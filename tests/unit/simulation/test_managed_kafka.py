@@ -4,12 +4,12 @@ import json
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.faults import Faults
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key, key_of
-from tests.simulation.history import story
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.faults import Faults
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 
 DOCTOR = ("doctor", CLUSTER.name, "-n", CLUSTER.namespace)
 

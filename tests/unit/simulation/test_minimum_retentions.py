@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.topics import ORDERS, to_topic_key
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.topics import ORDERS, to_topic_key
 
 DAY_MS = 86_400_000
 

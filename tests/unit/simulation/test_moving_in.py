@@ -2,16 +2,16 @@
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.simulation import ViolationError
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.open_listeners.access import to_user_key
+from harness.simulation.subjects.open_listeners.cluster import PORTS
+from harness.simulation.subjects.open_listeners.secrets import APP
+from harness.simulation.subjects.users.promises import to_secret_key
 from sluice.engine.cluster import bootstrap_services
 from sluice.engine.user import listener_marks, secret
 from sluice.plan.user import open_listener_use
-from tests.simulation.history import story
-from tests.simulation.simulation import ViolationError
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.open_listeners.access import to_user_key
-from tests.simulation.subjects.open_listeners.cluster import PORTS
-from tests.simulation.subjects.open_listeners.secrets import APP
-from tests.simulation.subjects.users.promises import to_secret_key
 
 ONE_NODE = 2
 STANDBY = 1

@@ -1,7 +1,7 @@
 """A story of a Streams application that has only just started when its region is lost."""
 
-from tests.simulation.history import story
-from tests.simulation.subjects.applications.sites import CHANGELOG, REPARTITION
+from harness.simulation.history import story
+from harness.simulation.subjects.applications.sites import CHANGELOG, REPARTITION
 
 
 def test_a_failover_to_the_first_restore_point_of_an_application_reports_its_newer_state():

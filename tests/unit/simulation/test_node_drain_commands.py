@@ -9,11 +9,11 @@ import jsonpatch
 import pytest
 import yaml
 
+from harness.simulation.history import story
+from harness.simulation.simulation import INTERRUPTED
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.production.requests import DRAIN, read_audit, run_node_command
 from sluice.plan.doctor.node_requests import diagnose_node_requests
-from tests.simulation.history import story
-from tests.simulation.simulation import INTERRUPTED
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.production.requests import DRAIN, read_audit, run_node_command
 
 ONE_BROKER_IN_RACK_C = 29
 """The seed of a cluster with four brokers, and a pool for each of three racks."""

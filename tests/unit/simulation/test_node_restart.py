@@ -5,14 +5,14 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.simulation import INTERRUPTED
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.operations.nodes import Behavior, read_image
+from harness.simulation.subjects.production.requests import RESTART, read_audit, run_node_command
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.measurements import clear_measured_fields
-from tests.simulation.history import story
-from tests.simulation.simulation import INTERRUPTED
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.operations.nodes import Behavior, read_image
-from tests.simulation.subjects.production.requests import RESTART, read_audit, run_node_command
 
 
 @contextmanager

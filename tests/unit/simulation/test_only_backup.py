@@ -7,16 +7,16 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.simulation import ViolationError
+from harness.simulation.subjects.ages import copying
+from harness.simulation.subjects.ages.copying import BucketCopy
+from harness.simulation.subjects.ages.traffic import CUSTOMERS, DAY, LEDGER, ORDERS
+from harness.simulation.subjects.archives.storage import ARCHIVE
 from sluice.archive.catalog import missing_objects
 from sluice.archive.catalog.offsets_and_chunks import Catalog
 from sluice.engine.archive import read_check
 from sluice.plan.archive import full_copy_schedule
-from tests.simulation.history import story
-from tests.simulation.simulation import ViolationError
-from tests.simulation.subjects.ages import copying
-from tests.simulation.subjects.ages.copying import BucketCopy
-from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, LEDGER, ORDERS
-from tests.simulation.subjects.archives.storage import ARCHIVE
 
 UNLOCKED = 4
 """A seed with a root key in a Secret, no compaction lag, and small limits for early full copies."""

@@ -5,9 +5,9 @@ import json
 import pytest
 import typer
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 from sluice.cli.main import app
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 
 NEED_A_NAME = {
     "standby switchover": "promotes",

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.simulation.kafka import Acl, Kafka, Network
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.user.login_names import LoginUse, uses_in
-from tests.simulation.kafka import Acl, Kafka, Network
 from tests.support.open_listener_cases import CASES, CLUSTER, EXISTING_TOPICS, is_allowed
 
 OPEN, INTERNAL = "kafka.example:9092", "kafka.example:9091"

@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.simulated_engine.world import refuse_writes
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from sluice.api.objects import Key
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
-from tests.unit.engine.world import refuse_writes
 from tests.unit.simulation.open_listener_cluster import (
     PLAIN,
     TLS,

@@ -1,10 +1,10 @@
 """Windows, Erasures and policies of a MessagingCluster that has lost its name, or shares its Kafka with another."""
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from harness.simulation.subjects.policies.clusters import ABROAD, SIBLING, to_reference
+from harness.simulation.subjects.recoveries.archive import ARCHIVE
 from sluice.api.objects import Key, key_of
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
-from tests.simulation.subjects.policies.clusters import ABROAD, SIBLING, to_reference
-from tests.simulation.subjects.recoveries.archive import ARCHIVE
 
 RENAMED = CLUSTER._replace(name="renamed")
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.simulation.history import story
+from harness.simulation.history import story
 
 
 @pytest.mark.parametrize(("has_object", "death"), [(False, 1), (True, 2)])

@@ -2,15 +2,15 @@
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from harness.simulation.subjects.own_cluster import OwnCluster
+from harness.simulation.subjects.own_cluster.nodes import PlayedNodes
+from harness.simulation.subjects.recoveries.archive import ARCHIVE, CompanyArchive
+from harness.simulation.subjects.recoveries.moves import ClusterMoves
+from harness.simulation.subjects.recoveries.replays import list_values
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key, key_of
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
-from tests.simulation.subjects.own_cluster import OwnCluster
-from tests.simulation.subjects.own_cluster.nodes import PlayedNodes
-from tests.simulation.subjects.recoveries.archive import ARCHIVE, CompanyArchive
-from tests.simulation.subjects.recoveries.moves import ClusterMoves
-from tests.simulation.subjects.recoveries.replays import list_values
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 
 TOPIC, USER, HOLD = (
     Key("Topic", "shop", "shop-orders"),

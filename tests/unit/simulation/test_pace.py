@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.pace.arrivals import check_maximum_rates, list_arrivals
+from harness.simulation.history import story
+from harness.simulation.subjects.pace.arrivals import check_maximum_rates, list_arrivals
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,9 @@
 """The measure of features that have met on one topic."""
 
+from harness.simulation.coverage.pairs import PairRecorder, list_features, list_pairs
+from harness.simulation.history import story
+from harness.simulation.subjects.topics import to_topic_key
 from sluice.api.objects import KINDS, Key
-from tests.simulation.coverage.pairs import PairRecorder, list_features, list_pairs
-from tests.simulation.history import story
-from tests.simulation.subjects.topics import to_topic_key
 
 
 def test_features_are_the_kinds_the_modes_and_the_fields_of_topics_and_groups():

@@ -1,9 +1,9 @@
 """Sluice's pods in a Kubernetes with a mesh and a quota."""
 
-from tests.simulation.history import story
-from tests.simulation.kubernetes import ApiError
-from tests.simulation.obstacles import QUOTA
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.history import story
+from harness.simulation.kubernetes import ApiError
+from harness.simulation.obstacles import QUOTA
+from harness.simulation.subjects.cluster import CLUSTER
 
 
 def wait_for_a_worker(simulation):

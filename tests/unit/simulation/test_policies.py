@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.policies.running_groups import CHANGES
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.policies.running_groups import CHANGES
 
 
 @pytest.mark.parametrize("fate", ["is deleted", "is replaced", "loses its namespace"])

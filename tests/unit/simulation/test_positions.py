@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.consumers import INVOICES, SHIPPING, to_group_key
-from tests.simulation.subjects.retention import GROUP, GROUP_KEY
-from tests.simulation.subjects.topics import CUSTOMERS, ORDERS, to_topic_key
+from harness.simulation.history import story
+from harness.simulation.subjects.consumers import INVOICES, SHIPPING, to_group_key
+from harness.simulation.subjects.retention import GROUP, GROUP_KEY
+from harness.simulation.subjects.topics import CUSTOMERS, ORDERS, to_topic_key
 
 
 def list_warnings(simulation, name):

@@ -2,11 +2,11 @@
 
 import pytest
 
-from tests.simulation.simulation import OPERATOR_PRINCIPAL, Simulation, ViolationError
-from tests.simulation.subjects.standby import STANDBY
-from tests.simulation.subjects.standby.clients import SLOW
-from tests.simulation.subjects.standby.promotions import REASON
-from tests.simulation.subjects.standby.sites import LEDGER
+from harness.simulation.simulation import OPERATOR_PRINCIPAL, Simulation, ViolationError
+from harness.simulation.subjects.standby import STANDBY
+from harness.simulation.subjects.standby.clients import SLOW
+from harness.simulation.subjects.standby.promotions import REASON
+from harness.simulation.subjects.standby.sites import LEDGER
 from tests.unit.simulation.standby_seeds import EXTERNAL
 
 

@@ -4,14 +4,14 @@ import re
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.archives.storage import ARCHIVE
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.standby.changes import PrimaryChanges
+from harness.simulation.subjects.standby.clients import MovingClients
+from harness.simulation.subjects.standby.outages import SiteOutages
+from harness.simulation.subjects.standby.sites import CUSTOMERS, LEDGER, ORDERS, Sites
 from sluice.api.objects import Key
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.archives.storage import ARCHIVE
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.standby.changes import PrimaryChanges
-from tests.simulation.subjects.standby.clients import MovingClients
-from tests.simulation.subjects.standby.outages import SiteOutages
-from tests.simulation.subjects.standby.sites import CUSTOMERS, LEDGER, ORDERS, Sites
 from tests.unit.simulation.standby_seeds import EXTERNAL
 
 

@@ -1,8 +1,8 @@
 """Stories of a cluster in production that drawn histories have found."""
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
 
 
 def test_moves_end_when_a_replaced_broker_returns_while_new_brokers_are_filled():

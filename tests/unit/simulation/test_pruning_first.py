@@ -5,10 +5,10 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
+from harness.simulation.themes import THEMES
 from sluice.api.objects import Key
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
-from tests.simulation.themes import THEMES
 
 WITH_KEYS, WITHOUT_KEYS = 1, 2
 TRACKED = {"argocd.argoproj.io/tracking-id": "shop:sluice.dev/User:shop/app"}

@@ -4,12 +4,12 @@ import re
 
 import pytest
 
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.letters.mornings import Team
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.engine.group import dead_letter_reason_counts
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.letters.mornings import Team
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 
 
 @pytest.fixture

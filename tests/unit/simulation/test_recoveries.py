@@ -5,12 +5,12 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.kubernetes.values import merge_patch
+from harness.simulation.subjects.recoveries.replays import GROUP, ORDERS, await_end, list_values
 from sluice.api.objects import Key
 from sluice.journal.rewind_ledger import RewindEntry, RewindLedger
 from sluice.kafka.errors import KafkaUnreachableError
-from tests.simulation.history import story
-from tests.simulation.kubernetes.values import merge_patch
-from tests.simulation.subjects.recoveries.replays import GROUP, ORDERS, await_end, list_values
 
 REWIND = Key("ReplayJob", "shop", "rewind-1")
 TO_THE_END = {"mode": "Rewind", "rewind": {"group": GROUP, "to": {"at": "Latest"}}}

@@ -1,10 +1,10 @@
 """Redrives that meet."""
 
-from tests.simulation.history import story
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.replays.workers import ReplayWorkers
+from harness.simulation.history import story
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 
 
 def test_a_second_redrive_of_a_groups_dead_letters_waits_for_the_first():

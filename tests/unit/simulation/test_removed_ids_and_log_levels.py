@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 
 
 @pytest.mark.parametrize(("mistake", "death"), [("typo", 3), ("taken out", None)])

@@ -2,12 +2,12 @@
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.archives.storage import ARCHIVE
+from harness.simulation.subjects.renames.tool import PACES
+from harness.simulation.themes import THEMES
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.archives.storage import ARCHIVE
-from tests.simulation.subjects.renames.tool import PACES
-from tests.simulation.themes import THEMES
 
 WITH_KEYS, WITHOUT_KEYS = 1, 2
 

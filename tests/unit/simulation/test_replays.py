@@ -2,8 +2,8 @@
 
 import pytest
 
+from harness.simulation.history import story
 from sluice.api.objects import Key
-from tests.simulation.history import story
 
 
 def _copy_to_compacted(simulation, **options):

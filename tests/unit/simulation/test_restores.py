@@ -4,9 +4,9 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.topics import CUSTOMERS, ORDERS, to_topic_key
 from sluice.kafka.admin.client import KafkaAdmin
-from tests.simulation.history import story
-from tests.simulation.subjects.topics import CUSTOMERS, ORDERS, to_topic_key
 
 DAY = 86_400
 

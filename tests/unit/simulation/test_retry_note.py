@@ -2,11 +2,11 @@
 
 import pytest
 
-from tests.simulation.kafka import NewRecord
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.replays.episodes import KEEP
-from tests.simulation.subjects.replays.workers import ReplayWorkers
+from harness.simulation.kafka import NewRecord
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.replays.episodes import KEEP
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from tests.unit.simulation.advice import Reader
 
 SPEC = {"clusterRef": CLUSTER_REF, "source": {"topic": "orders"}, "target": {"topic": "found"}}

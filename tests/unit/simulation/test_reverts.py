@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.simulation.simulation import Simulation
-from tests.simulation.themes import THEMES
+from harness.simulation.simulation import Simulation
+from harness.simulation.themes import THEMES
 
 
 @pytest.fixture

@@ -5,12 +5,12 @@ from collections import Counter
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER_REF
+from harness.simulation.subjects.letters.mornings import Team
 from sluice.api.objects import Key
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER_REF
-from tests.simulation.subjects.letters.mornings import Team
 from tests.unit.simulation.advice import Reader
 
 SEARCH = "topic search parcels-dlq --key 1 --key 2"

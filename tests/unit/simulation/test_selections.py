@@ -2,10 +2,10 @@
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.simulation import ViolationError
+from harness.simulation.subjects.contracts.model import list_records
 from sluice.cel import operations
-from tests.simulation.history import story
-from tests.simulation.simulation import ViolationError
-from tests.simulation.subjects.contracts.model import list_records
 
 OPEN_ORDERS = "value.status != 'SHIPPED'"
 

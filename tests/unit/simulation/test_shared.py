@@ -2,10 +2,10 @@
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.shared.groups import GROUP_KEYS
+from harness.simulation.subjects.shared.topics import CUSTOMERS, LETTERS, ORDERS
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.shared.groups import GROUP_KEYS
-from tests.simulation.subjects.shared.topics import CUSTOMERS, LETTERS, ORDERS
 
 COPY = Key("ReplayJob", "shop", "copy-0")
 

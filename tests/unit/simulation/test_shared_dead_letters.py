@@ -2,11 +2,11 @@
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.letters.mornings import Team
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.letters.mornings import Team
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 
 
 @pytest.fixture

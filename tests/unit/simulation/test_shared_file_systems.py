@@ -2,8 +2,8 @@
 
 import json
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 
 HOSTS_DISK = 10 * 2**40
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 
 WITH_PROBE, WITH_FOUR_BROKERS, WITHOUT_PROBE = 1, 2, 3
 """Seeds."""

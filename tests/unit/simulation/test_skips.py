@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.policies.running_groups import CHANGES
-from tests.simulation.subjects.starts.skips import COMMITTERS, READS_ON, WAYS
+from harness.simulation.history import story
+from harness.simulation.subjects.policies.running_groups import CHANGES
+from harness.simulation.subjects.starts.skips import COMMITTERS, READS_ON, WAYS
 
 
 @pytest.mark.parametrize("how", WAYS)

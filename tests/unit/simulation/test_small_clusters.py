@@ -1,8 +1,8 @@
 """Stories of clusters with fewer than three brokers."""
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 from sluice.engine.cluster.step_values import DesiredNodes
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
 
 AUDIT = "sluice-replay-audit"
 

@@ -2,12 +2,12 @@
 
 import pytest
 
+from harness.simulation.simulation import Simulation, ViolationError
+from harness.simulation.subjects.standby import STANDBY
+from harness.simulation.subjects.standby.clients import SLOW
+from harness.simulation.subjects.standby.comparison import ClusterComparison
+from harness.simulation.subjects.standby.sites import CUSTOMERS, LEDGER, ORDERS
 from sluice.manifests.names import OFFSET_MAP_TOPIC
-from tests.simulation.simulation import Simulation, ViolationError
-from tests.simulation.subjects.standby import STANDBY
-from tests.simulation.subjects.standby.clients import SLOW
-from tests.simulation.subjects.standby.comparison import ClusterComparison
-from tests.simulation.subjects.standby.sites import CUSTOMERS, LEDGER, ORDERS
 from tests.unit.simulation.standby_seeds import EXTERNAL, MANAGED_STANDBY, UNCLOSABLE_PRIMARY
 
 SMALL_OFFSET_MAP = 16

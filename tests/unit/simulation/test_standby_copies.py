@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.standby import STANDBY
-from tests.simulation.subjects.standby.sites import CUSTOMERS, ORDERS
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.standby import STANDBY
+from harness.simulation.subjects.standby.sites import CUSTOMERS, ORDERS
 from tests.unit.simulation.standby_seeds import EXTERNAL, MANAGED_STANDBY
 
 

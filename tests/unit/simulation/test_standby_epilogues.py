@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.simulation.history import draw_epilogue
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.standby import STANDBY
-from tests.simulation.subjects.standby.sites import LEDGER
+from harness.simulation.history import draw_epilogue
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.standby import STANDBY
+from harness.simulation.subjects.standby.sites import LEDGER
 from tests.unit.simulation.standby_seeds import EXTERNAL
 
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.simulation.simulation import Simulation, ViolationError
-from tests.simulation.subjects.standby import STANDBY
-from tests.simulation.subjects.standby.sites import CUSTOMERS, LEDGER, ORDERS
+from harness.simulation.simulation import Simulation, ViolationError
+from harness.simulation.subjects.standby import STANDBY
+from harness.simulation.subjects.standby.sites import CUSTOMERS, LEDGER, ORDERS
 from tests.unit.simulation.standby_seeds import EXTERNAL
 
 

@@ -5,11 +5,11 @@ from unittest.mock import patch
 
 import pytest
 
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.archives.storage import ARCHIVE
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.standby import STANDBY
-from tests.simulation.subjects.standby.following import Following
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.archives.storage import ARCHIVE
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.standby import STANDBY
+from harness.simulation.subjects.standby.following import Following
 from tests.unit.simulation.refusals import read_message, refuse
 from tests.unit.simulation.standby_seeds import MANAGED_STANDBY
 

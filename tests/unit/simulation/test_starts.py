@@ -2,10 +2,10 @@
 
 import pytest
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER_REF
+from harness.simulation.subjects.starts.records import EVENTS, PLACES
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER_REF
-from tests.simulation.subjects.starts.records import EVENTS, PLACES
 
 
 @pytest.mark.parametrize("how", ["manifest", "command"])

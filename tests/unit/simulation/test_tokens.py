@@ -3,9 +3,9 @@
 import base64
 import json
 
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from sluice.api.objects import Key
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 
 
 def _issue_token(simulation, seconds):

@@ -1,6 +1,6 @@
 """Traces of replays and reconciliations, while tracing is switched and things fail."""
 
-from tests.simulation.history import story
+from harness.simulation.history import story
 
 TRACED, UNTRACED = 2, 1
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from harness.simulation.simulation import Simulation, ViolationError
+from harness.simulation.themes import THEMES
 from sluice.engine.runtime import waiting_groups
 from sluice.plan.replay.planning.redrive_start_offsets import WaitingStart
-from tests.simulation.simulation import Simulation, ViolationError
-from tests.simulation.themes import THEMES
 
 ONE_GROUP = 3
 BILLING = "shop-billing"

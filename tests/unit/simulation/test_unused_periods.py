@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.simulation.history import story
-from tests.simulation.subjects.cluster import CLUSTER
+from harness.simulation.history import story
+from harness.simulation.subjects.cluster import CLUSTER
 from tests.unit.simulation.open_listener_cluster import cluster_with_open_listener, read_listener
 
 HOUR, DAY = 3600, 86_400

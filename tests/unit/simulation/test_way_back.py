@@ -2,12 +2,12 @@
 
 from contextlib import contextmanager
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.archives.storage import ARCHIVE
+from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.standby.outages import SiteOutages
+from harness.simulation.subjects.standby.sites import PREFIX, Sites
 from sluice.manifests.names import RECORD_TOPIC
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.archives.storage import ARCHIVE
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.standby.outages import SiteOutages
-from tests.simulation.subjects.standby.sites import PREFIX, Sites
 
 EXTERNAL = 1
 """A seed that chooses two external clusters."""

@@ -5,15 +5,15 @@ import random
 import time
 from pathlib import Path
 
+from harness.simulation.kafka import Commit, Kafka, NewRecord
+from harness.simulation.kafka.listeners import Listeners
+from harness.simulation.kafka.log import Partition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment, KafkaAccess, Slice, TopicRoute, WorkerLimits
 from sluice.worker.kafka_sink import KafkaSink
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.process import Worker
 from sluice.worker.shard import find_destinations
-from tests.simulation.kafka import Commit, Kafka, NewRecord
-from tests.simulation.kafka.listeners import Listeners
-from tests.simulation.kafka.log import Partition
 
 SOURCE, TARGET, GROUP = "source", "target", "group"
 ROUTE = TopicRoute(

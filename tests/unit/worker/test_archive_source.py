@@ -14,6 +14,10 @@ from typing import Any
 import pytest
 from kafka.protocol.consumer import FetchRequest
 
+from harness.simulated_engine.world import until
+from harness.simulation.bucket import MemoryBucket
+from harness.simulation.filled_archive import FilledArchive, NewChunk, read_as_chunks
+from harness.simulation.kafka import NewRecord
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import BucketUnreachableError
 from sluice.kafka.record_errors import DeniedError
@@ -35,10 +39,6 @@ from sluice.worker.kafka_source import KafkaSource
 from sluice.worker.process import Worker
 from sluice.worker.selection.record_rules import RecordRules
 from sluice.worker.source import FetchedBatches, WantedBatches
-from tests.simulation.bucket import MemoryBucket
-from tests.simulation.kafka import NewRecord
-from tests.support.filled_archive import FilledArchive, NewChunk, read_as_chunks
-from tests.unit.engine.world import until
 from tests.unit.worker.copying import END, SMALL, SOURCE, TARGET, VALUES, Brokers, assignment
 from tests.unit.worker.selection.values import encode, guid_of, in_front, order, with_versions
 

@@ -8,6 +8,8 @@ from dataclasses import replace
 import pytest
 from kafka.protocol.producer import EndTxnRequest, ProduceRequest, TxnOffsetCommitRequest
 
+from harness.simulation.kafka import NewRecord
+from harness.simulation.kafka.listeners import Lost
 from sluice.kafka.replay_positions import Position
 from sluice.plan.replay.position.offset_metadata import NUMBERS, Counts, PartitionOwner, bookmarks_of
 from sluice.plan.replay.position.source_target_offset_mapping import (
@@ -19,8 +21,6 @@ from sluice.worker import lifecycle
 from sluice.worker.assignment import ArchiveReading, Assignment
 from sluice.worker.errors import BadPlanError
 from sluice.worker.selection.record_rules import NO_RULES, BytesMatch, RecordRules
-from tests.simulation.kafka import NewRecord
-from tests.simulation.kafka.listeners import Lost
 from tests.unit.worker.copying import END, SMALL, SOURCE, Brokers, assignment, run
 
 

@@ -21,6 +21,7 @@ from kafka.protocol.producer import (
     TxnOffsetCommitRequest,
 )
 
+from harness.simulation.kafka.listeners import Lost
 from sluice.kafka.record_errors import DeniedError, FencedError, PositionLostError, RefusedError
 from sluice.plan.replay.position.offset_metadata import Counts, pause_of
 from sluice.worker import copy_loop, credential_renewal, lifecycle
@@ -31,7 +32,6 @@ from sluice.worker.pace import pauses, rate
 from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.rate import Rates
 from sluice.worker.process import Worker
-from tests.simulation.kafka.listeners import Lost
 from tests.unit.worker.copying import BATCHES, END, PER_BATCH, SMALL, SOURCE, VALUES, Brokers, assignment, run
 
 TRANSACTIONAL = (

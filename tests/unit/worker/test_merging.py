@@ -2,10 +2,10 @@
 
 import random
 
+from harness.simulation.archive_builder import ArchivedRecord, make_batch
 from sluice.kafka.records.batch import LOG_APPEND_TIME, make_empty_batch, max_timestamp, split_batches
 from sluice.kafka.records.records import each_record
 from sluice.worker.restore.merge_small_batches import merge_batches
-from tests.support.archives import ArchivedRecord, make_batch
 
 
 def make_chunk(*offsets, **options):

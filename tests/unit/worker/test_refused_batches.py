@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulation.kafka import NewRecord
 from sluice.kafka.record_errors import RefusedError
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
@@ -13,7 +14,6 @@ from sluice.worker.partition import PartitionCopy
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import RecordRules
 from sluice.worker.selection.selected_batches import NOTHING, OutputBatch
-from tests.simulation.kafka import NewRecord
 from tests.unit.worker.copying import END, ROUTE, SOURCE, TARGET, Brokers, assignment, run
 
 VIEW = memoryview(bytes(10))

@@ -8,10 +8,10 @@ import pytest
 from kafka.protocol.consumer import FetchRequest
 from kafka.protocol.producer import InitProducerIdRequest
 
+from harness.simulation.kafka import NewRecord
+from harness.simulation.kafka.listeners import Lost
 from sluice.worker.process import Worker
 from sluice.worker.selection.record_rules import RecordRules, RedriveRoute, RedriveRules
-from tests.simulation.kafka import NewRecord
-from tests.simulation.kafka.listeners import Lost
 from tests.unit.worker.copying import SOURCE, TARGET, Brokers, assignment
 
 END = 40

@@ -4,6 +4,7 @@ import json
 import time
 from types import SimpleNamespace
 
+from harness.servers.trace_collector import running_collector, write_worker_file
 from sluice.engine.runtime.traces import OperatorTraces
 from sluice.kafka.record_errors import RefusedError
 from sluice.observability import tracing
@@ -11,7 +12,6 @@ from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.schema.schema import Schema, VersionMapping
 from sluice.worker.selection.dead_letter_origin import RecordOrigin
 from sluice.worker.transaction_spans import TransactionSpans
-from tests.support.trace_collector import running_collector, write_worker_file
 from tests.unit.worker.selection.conversions import convert
 from tests.unit.worker.selection.dead_letters import CONNECT, headers_of, redriven
 from tests.unit.worker.selection.source_logs import SourceBatch, rows_of

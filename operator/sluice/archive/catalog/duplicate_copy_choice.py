@@ -24,7 +24,7 @@ Readers have different priorities:
 
 Each method puts the copies in its order of preference, and `_overlay` takes each offset from the first copy that
 contains it. These choices are part of the format (``docs/reference/archive-format.md``, "Read a partition"), and
-``tests/support/independent_reader.py`` implements them a second time.
+``harness/archive_checks/independent_reader.py`` implements them a second time.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ import asyncio
 
 import pytest
 
+from harness.simulation.archive_builder import ArchiveBuilder, ArchivedRecord, read_archived
+from harness.simulation.bucket import MemoryBucket, make_root_key
 from sluice.archive.catalog.offsets_and_chunks import MAX_OFFSET
 from sluice.archive.errors import ArchiveError, DamagedArchiveError, ForeignBucketError, NameTakenError
 from sluice.archive.format import commit_tree, replacement_chunk_lists
@@ -14,8 +16,6 @@ from sluice.archive.format.documents import encode_commit
 from sluice.archive.repository import ArchiveRepository
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline, ReplacedKey
 from sluice.plan.archive.commits import PartitionId
-from tests.simulation.bucket import MemoryBucket, make_root_key
-from tests.support.archives import ArchiveBuilder, ArchivedRecord, read_archived
 from tests.support.generated_archive import (
     INTERVAL_MS,
     RECORDS,

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from harness.archive_checks.independent_reader import IndependentReader
+from harness.simulation.archive_builder import ArchiveBuilder, ArchivedRecord, parse_batches
 from sluice.archive.catalog.needed_commits import find_needed_commits
 from sluice.archive.catalog.offsets_and_chunks import MAX_OFFSET
 from sluice.archive.catalog.points import assess_topic
@@ -16,8 +18,6 @@ from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import DamagedCopy, Gap, GapCause, KeyId, PartitionId
 from sluice.plan.archive.expiry import plan_expiry
 from sluice.plan.archive.retention_beyond_keep import StayLimits
-from tests.support.archives import ArchiveBuilder, ArchivedRecord, parse_batches
-from tests.support.independent_reader import IndependentReader
 
 DAY_MS = 86_400_000
 

@@ -5,10 +5,10 @@ from collections import Counter
 
 import pytest
 
+from harness.simulation.archive_builder import ArchiveBuilder
 from sluice.archive.catalog.chunk_walk import DamagedOffsets
 from sluice.archive.format.chain import CommitChain, commit_name
 from sluice.plan.archive.commits import KeyId, PartitionId
-from tests.support.archives import ArchiveBuilder
 
 
 async def walk_offsets(repository, ranges, commit):

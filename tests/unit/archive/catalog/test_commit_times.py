@@ -2,13 +2,13 @@
 
 import pytest
 
+from harness.simulation.archive_builder import ArchiveBuilder
 from sluice.archive.catalog.future_dated_commits import (
     explain_misdated_commit,
     find_last_commit_to_lock,
     find_last_old_commit,
 )
 from sluice.archive.store.interface import DAY_MS
-from tests.support.archives import ArchiveBuilder
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from harness.simulation.archive_builder import ArchiveBuilder, ArchivedRecord, read_archived
 from sluice.archive.catalog.damage import assess_damage, has_sound_copy
 from sluice.archive.catalog.points import assess_points, assess_topic
 from sluice.archive.format.chain import commit_name
@@ -12,7 +13,6 @@ from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.archive.offset_ranges import intersect_ranges, join_ranges, subtract_ranges
 from sluice.plan.archive.repairs import Repair, list_repairs
-from tests.support.archives import ArchiveBuilder, ArchivedRecord, read_archived
 
 TOPIC = "T3JkZXJzT3JkZXJzT3JkZQ"
 PLACE = PartitionId(TOPIC, 0)

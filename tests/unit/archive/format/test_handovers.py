@@ -5,12 +5,12 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from harness.simulation.bucket import MemoryBucket, make_root_key
 from sluice.archive.errors import DamagedArchiveError, NameTakenError
 from sluice.archive.format.handovers import handover_name
 from sluice.archive.repository import ArchiveRepository
 from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.standby.handover import FinalState, Handover, LossReport, StrandedOffsets
-from tests.simulation.bucket import MemoryBucket, make_root_key
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ from dataclasses import replace
 import orjson
 import pytest
 
+from harness.simulation.bucket import MemoryBucket
 from sluice.archive.errors import (
     ArchiveKeyError,
     BucketUnreachableError,
@@ -39,7 +40,6 @@ from sluice.plan.archive.commits import (
     TopicHistory,
 )
 from sluice.plan.kafka_types import AclBinding
-from tests.simulation.bucket import MemoryBucket
 
 KEY, INDEX_KEYS = b"k" * 32, {1: b"i" * 32}
 PLACE, KEY_ID = PartitionId("orders-id", 3), KeyId("orders-id", "2027-01-01")
@@ -108,7 +108,7 @@ def stop_listing(monkeypatch) -> None:
     async def list_nothing(*_, **__):
         return []
 
-    monkeypatch.setattr("tests.simulation.bucket.MemoryStore.list", list_nothing)
+    monkeypatch.setattr("harness.simulation.bucket.MemoryStore.list", list_nothing)
 
 
 async def write_pack(bucket: MemoryBucket, *contents: list[bytes]) -> list[tuple[Chunk, bytes]]:

@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from harness.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
 from sluice.archive.errors import ArchiveKeyError, BucketUnreachableError, DamagedArchiveError
 from sluice.archive.keys.keyrings import CACHE_MS, Keyrings
 from sluice.archive.keys.root_keys import RootKey, SecretRootKey, compute_fingerprint
@@ -18,7 +19,6 @@ from sluice.archive.store.identity import create_identity
 from sluice.archive.store.interface import DAY_MS, BucketLock
 from sluice.plan.archive.commits import KeyId
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
-from tests.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
 
 NOON = int(datetime(2027, 1, 30, 12, tzinfo=UTC).timestamp()) * 1000
 LOCK = BucketLock("Compliance", 100 * DAY_MS)

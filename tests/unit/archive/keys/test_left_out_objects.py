@@ -4,11 +4,11 @@ import json
 
 import pytest
 
+from harness.simulation.archive_builder import ArchiveBuilder, read_archived
+from harness.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
 from sluice.archive.errors import ArchiveError, DamagedArchiveError
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.upkeep.verify import verify_archive
-from tests.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
-from tests.support.archives import ArchiveBuilder, read_archived
 
 FAR = "9" * 20
 NAMES = [

@@ -9,9 +9,9 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from harness.simulation.bucket import MemoryVault, make_root_key
 from sluice.archive.errors import ArchiveKeyError, KeyManagerUnreachableError
 from sluice.archive.keys.root_keys import SecretRootKey, VaultAddress, VaultRootKey, compute_fingerprint
-from tests.simulation.bucket import MemoryVault, make_root_key
 from tests.support.loopback_tls import make_loopback_tls
 
 KEY = b"\n" + bytes(range(226, 256)) + b"\n"

@@ -8,6 +8,8 @@ import random
 
 import pytest
 
+from harness.simulation.bucket import MemoryBucket, MemoryStore
+from harness.simulation.filled_archive import FilledArchive, NewChunk
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.reading import replay_read_grants
 from sluice.archive.reading.replay_read_grants import (
@@ -20,8 +22,6 @@ from sluice.archive.reading.replay_read_grants import (
     require_one_grant,
 )
 from sluice.plan.archive.commits import Gap, GapCause, KeyId, PartitionId
-from tests.simulation.bucket import MemoryBucket, MemoryStore
-from tests.support.filled_archive import FilledArchive, NewChunk
 
 ONE, TWO, OTHER = PartitionId("orders", 0), PartitionId("orders", 1), PartitionId("salaries", 0)
 

@@ -7,6 +7,8 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from harness.simulation.archive_builder import ArchiveBuilder, parse_batches, read_archived
+from harness.simulation.bucket import MemoryBucket
 from sluice.archive.catalog.chunk_walk import DamagedOffsets
 from sluice.archive.reading.stored_chunks import read_stored_chunks
 from sluice.archive.repository import ArchiveRepository
@@ -14,8 +16,6 @@ from sluice.archive.store.interface import BucketAddress, open_store
 from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.commits import PartitionId
 from sluice.worker.restore.chunk_reader import ChunkReader
-from tests.simulation.bucket import MemoryBucket
-from tests.support.archives import ArchiveBuilder, parse_batches, read_archived
 
 PACKS = 12
 CREDENTIALS = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "hush"}

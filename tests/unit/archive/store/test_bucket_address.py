@@ -17,10 +17,10 @@ from botocore.loaders import JSONFileLoader
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from harness.tls.company_pki import authority
 from sluice.archive.errors import BucketRefusedError
 from sluice.archive.store.cloud_settings import build_settings
 from sluice.archive.store.interface import BucketAddress, BucketLock, open_store
-from tests.support.company_pki import authority
 
 AWS = {"AWS_ACCESS_KEY_ID": "AKIDMINE", "AWS_SECRET_ACCESS_KEY": "hush"}
 AZURE = {"AZURE_STORAGE_ACCOUNT": "acme", "AZURE_STORAGE_KEY": "aHVzaA=="}

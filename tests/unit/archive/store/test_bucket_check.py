@@ -13,12 +13,12 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from harness.simulation.bucket import MemoryBucket
 from sluice.archive.errors import BucketRefusedError, BucketUnreachableError, ForeignBucketError, NewerFormatError
 from sluice.archive.store import cloud_store
 from sluice.archive.store.bucket_check import check_bucket
 from sluice.archive.store.identity import create_identity, read_identity
 from sluice.archive.store.interface import DAY_MS, BucketAddress, BucketLock, open_signed_reader, open_store
-from tests.simulation.bucket import MemoryBucket
 from tests.support.loopback_tls import make_loopback_tls
 
 AWS = {"AWS_ACCESS_KEY_ID": "AKIDMINE", "AWS_SECRET_ACCESS_KEY": "hush"}

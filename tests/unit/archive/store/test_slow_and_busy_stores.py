@@ -8,6 +8,12 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from harness.processes.lifecycle import free_port
+from harness.servers.slow_relay import SlowRelay
+from harness.simulated_engine.world import until
+from harness.simulation.bucket import MemoryBucket
+from harness.simulation.clock import VirtualLoop, use_virtual_clock
+from harness.simulation.slow_link import SlowLink
 from sluice.archive.errors import BucketUnreachableError
 from sluice.archive.format.packs import PACK_BYTES, PackBuilder
 from sluice.archive.store import busy_retries, cloud_store, upload_deadlines
@@ -15,12 +21,6 @@ from sluice.archive.store.interface import BucketAddress, BucketLock, open_store
 from sluice.archive.store.upload_deadlines import UploadDeadlines
 from sluice.archive.transfer_window import TransferWindow
 from sluice.plan.archive.commits import KeyId, PartitionId
-from tests.simulation.bucket import MemoryBucket
-from tests.simulation.clock import VirtualLoop, use_virtual_clock
-from tests.simulation.slow_link import SlowLink
-from tests.support.processes import free_port
-from tests.support.slow_relay import SlowRelay
-from tests.unit.engine.world import until
 
 AWS = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
 HEADERS = {"ETag": '"1"', "Last-Modified": "Fri, 01 Jan 2027 00:00:00 GMT"}

@@ -8,6 +8,8 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulation.archive_builder import ArchiveBuilder, ArchivedRecord, make_batch
+from harness.simulation.bucket import make_root_key
 from sluice.archive.errors import ArchiveKeyError, BucketUnreachableError
 from sluice.archive.format import chain, summaries
 from sluice.archive.format.chain import amendment_name, commit_name, summary_name
@@ -20,8 +22,6 @@ from sluice.archive.upkeep import verify
 from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import PartitionId
-from tests.simulation.bucket import make_root_key
-from tests.support.archives import ArchiveBuilder, ArchivedRecord, make_batch
 
 
 @pytest.fixture

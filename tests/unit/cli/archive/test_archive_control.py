@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 from typer.testing import CliRunner
 
+from harness.simulation.bucket import make_root_key
 from sluice.api.objects import Key
 from sluice.archive.errors import BucketRefusedError
 from sluice.archive.keys.root_keys import SecretRootKey
@@ -18,7 +19,6 @@ from sluice.cli.archive import show_and_verify
 from sluice.cli.main import app
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.commits import ArchivePosition, PartitionId
-from tests.simulation.bucket import make_root_key
 from tests.unit.engine.archive.archives import (
     VAULT,
     commit,

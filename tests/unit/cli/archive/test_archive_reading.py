@@ -8,11 +8,11 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
+from harness.simulation.archive_builder import START_MS, ArchiveBuilder, ArchivedRecord
 from sluice.cli.archive import bucket, reading
 from sluice.cli.main import app
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId
-from tests.support.archives import START_MS, ArchiveBuilder, ArchivedRecord
 
 URL = "s3://acme/main"
 

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
+from harness.simulation.simulation import OPERATOR_PRINCIPAL, Simulation
+from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
 from sluice.plan.browse.user_combination import MOST_USERS
-from tests.simulation.simulation import OPERATOR_PRINCIPAL, Simulation
-from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
 
 CLUSTER_ACL = {"resource": "Cluster", "operations": ["Describe"]}
 VIEWER = [

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 from sluice.plan.browse.hold_views import summarise_hold
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 
 HOLD = {"clusterRef": CLUSTER_REF, "topics": ["sales"], "reason": "incident 4711"}
 

@@ -8,6 +8,8 @@ from unittest.mock import AsyncMock, MagicMock
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 from sluice.api.reasons import Reason
 from sluice.cli import status
 from sluice.cli.browse.listing_users import _format_user
@@ -15,8 +17,6 @@ from sluice.kafka.errors import KafkaRefusedError, error_from_code
 from sluice.kube.errors import ForbiddenError
 from sluice.kube.pki import make_authority
 from sluice.plan.browse.user_view import detail_user
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 
 
 @pytest.fixture

@@ -1,7 +1,7 @@
 """``audit`` chooses a User as the other commands do."""
 
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 
 
 def test_audit_reads_as_the_user_that_may_read_the_log_and_otherwise_says_which_acl_is_missing():

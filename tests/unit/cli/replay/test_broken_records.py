@@ -5,13 +5,13 @@ import shlex
 
 import pytest
 
+from harness.simulation.simulation import Simulation
+from harness.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
+from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key
 from sluice.api.replay_progress import ReplayProgress
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import LedgerEntry
-from tests.simulation.simulation import Simulation
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 
 FIX = Key("ReplayJob", "shop", "fix")
 VALUES = ['{"n": 1999}', '{"n": 1}', "<broken", '{"m": 1}', '{"m": 2}']

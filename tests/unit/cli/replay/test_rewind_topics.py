@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner, Result
 
+from harness.manual.docs import understood
 from sluice.api.group_lag import StuckPartition
 from sluice.api.objects import Key, parse
 from sluice.api.replay_rewind import RewindStatus
@@ -19,7 +20,6 @@ from sluice.plan.doctor.object_advice import diagnose_object
 from sluice.plan.group.stuck_partitions import StalledOffset, explain_stuck, format_skip_command
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.rewind.descriptions import describe_skips
-from tests.support.docs import understood
 
 NOW = datetime(2026, 11, 24, tzinfo=UTC)
 SKIP = "kubectl sluice group rewind billing --topic orders:2 --to 38 --only-forward -n shop"

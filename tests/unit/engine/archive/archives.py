@@ -5,6 +5,8 @@ from base64 import b64decode
 from dataclasses import replace
 from datetime import timedelta
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER, World
+from harness.simulation.bucket import make_root_key
 from sluice.api.objects import Key
 from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
@@ -14,8 +16,6 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.archive.commits import ArchiveCommit, RestorePoint
 from sluice.plan.times import format_time
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
-from tests.simulation.bucket import make_root_key
-from tests.unit.engine.world import ADDRESS, CLUSTER, World
 
 VAULT = {"vault": {"address": "https://vault.example", "secretName": "vault"}}
 JOURNAL = {"sluice-replay-ledger", "sluice-replay-audit"}

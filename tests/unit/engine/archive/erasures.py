@@ -1,7 +1,7 @@
 """An archive that contains a key to erase, and the steps of the Erasure."""
 
+from harness.simulated_engine.archive_aging import commit, go_on, start_archive
 from sluice.engine.archive.reconciler import ArchiveReconciler
-from tests.unit.engine.archive.aging import commit, go_on, start_archive
 from tests.unit.engine.erasure.erasures import (
     COMPACTED,
     KEY,

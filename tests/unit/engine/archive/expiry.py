@@ -1,7 +1,7 @@
 """Old records in an archive, and topics whose retention makes them expire."""
 
-from tests.unit.engine.archive.aging import commit
-from tests.unit.engine.world import CLUSTER
+from harness.simulated_engine.archive_aging import commit
+from harness.simulated_engine.world import CLUSTER
 
 ON_TIME = "ExpiredOnTime"
 

@@ -1,6 +1,6 @@
 """A held topic in an archive, and the locks on its packs."""
 
-from tests.unit.engine.archive.aging import LOCKED, commit, put_hold, start_archive
+from harness.simulated_engine.archive_aging import LOCKED, commit, put_hold, start_archive
 
 
 async def start_hold(packs, keep_days=2):

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from tests.unit.engine.archive.aging import commit, go_on, open_archive, start_archive
+from harness.simulated_engine.archive_aging import commit, go_on, open_archive, start_archive
 
 CUSTOMERS = [b"ann", b"bob", b"carl", b"dora", b"eve"]
 

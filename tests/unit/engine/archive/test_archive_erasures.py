@@ -5,18 +5,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from sluice.archive.erased_keys import erase_key
-from sluice.archive.errors import BucketUnreachableError
-from sluice.archive.format.packs import PackBuilder
-from sluice.engine.archive.reconciler import ArchiveReconciler
-from sluice.manifests.archive_reader_secrets import AMENDMENTS, ARCHIVE_ID, WORKER_JOB
-from sluice.plan.approval.approvers import APPROVED_BY
-from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
-from sluice.plan.archive.commits import PartitionId
-from sluice.plan.archive.reencryption_schedule import KeyRequest, parse_key_request
-from sluice.plan.hold.deny_acls import topic_deny_acls
-from tests.support.archives import ArchivedRecord, make_batch, read_archived
-from tests.unit.engine.archive.aging import (
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     LOCKED,
     VAULT,
@@ -33,6 +22,18 @@ from tests.unit.engine.archive.aging import (
     start_archive,
     survive_kill,
 )
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.archive_builder import ArchivedRecord, make_batch, read_archived
+from sluice.archive.erased_keys import erase_key
+from sluice.archive.errors import BucketUnreachableError
+from sluice.archive.format.packs import PackBuilder
+from sluice.engine.archive.reconciler import ArchiveReconciler
+from sluice.manifests.archive_reader_secrets import AMENDMENTS, ARCHIVE_ID, WORKER_JOB
+from sluice.plan.approval.approvers import APPROVED_BY
+from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
+from sluice.plan.archive.commits import PartitionId
+from sluice.plan.archive.reencryption_schedule import KeyRequest, parse_key_request
+from sluice.plan.hold.deny_acls import topic_deny_acls
 from tests.unit.engine.archive.erasures import BOB, erase, finish_day, follow, make_world
 from tests.unit.engine.erasure.erasures import (
     KEY,
@@ -50,7 +51,6 @@ from tests.unit.engine.erasure.erasures import (
     run_to_end,
     write_record,
 )
-from tests.unit.engine.world import CLUSTER
 
 REPLACE = "sluice.dev/replace-keys"
 

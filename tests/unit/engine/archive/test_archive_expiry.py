@@ -7,18 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.api.retention_hold import RetentionHoldSpec
-from sluice.archive.erased_keys import erase_key
-from sluice.archive.format.packs import PackBuilder
-from sluice.engine.archive import expiry
-from sluice.engine.archive.reconciler import ArchiveReconciler
-from sluice.engine.hold.reconciler import RetentionHoldReconciler
-from sluice.engine.hold.refusal import check_hold_topics
-from sluice.engine.runtime.import_requests import add_archives
-from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.hold.deny_acls import topic_deny_acls
-from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts
-from tests.unit.engine.archive.aging import (
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     DAY_MS,
     LOCKED,
@@ -34,8 +23,19 @@ from tests.unit.engine.archive.aging import (
     start_archive,
     survive_kill,
 )
+from harness.simulated_engine.world import CLUSTER, World
+from sluice.api.retention_hold import RetentionHoldSpec
+from sluice.archive.erased_keys import erase_key
+from sluice.archive.format.packs import PackBuilder
+from sluice.engine.archive import expiry
+from sluice.engine.archive.reconciler import ArchiveReconciler
+from sluice.engine.hold.reconciler import RetentionHoldReconciler
+from sluice.engine.hold.refusal import check_hold_topics
+from sluice.engine.runtime.import_requests import add_archives
+from sluice.plan.archive.amendments import NewTimeline
+from sluice.plan.hold.deny_acls import topic_deny_acls
+from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts
 from tests.unit.engine.archive.expiry import ON_TIME, archive_old_records, put_limited_topic
-from tests.unit.engine.world import CLUSTER, World
 
 
 def list_objects(world, folder):

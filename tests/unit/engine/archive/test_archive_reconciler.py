@@ -7,6 +7,8 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import BUCKET, CLUSTER, KilledError, refuse_writes
+from harness.simulation.bucket import make_root_key
 from sluice.api.objects import Key
 from sluice.archive.errors import ArchiveKeyError, BucketRefusedError
 from sluice.engine.archive.writer import ARCHIVE_WORKERS
@@ -15,7 +17,6 @@ from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchivePosition, Gap, GapCause, PartitionId
 from sluice.plan.times import format_time
-from tests.simulation.bucket import make_root_key
 from tests.unit.engine.archive.archives import (
     JOURNAL,
     METRIC,
@@ -35,7 +36,6 @@ from tests.unit.engine.archive.archives import (
     read_topics,
     read_volume,
 )
-from tests.unit.engine.world import BUCKET, CLUSTER, KilledError, refuse_writes
 
 # Its beginning
 

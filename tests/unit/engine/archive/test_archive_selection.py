@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.plan.archive import topic_selection, writer_capacity
 from sluice.plan.archive.commits import KeyId, PartitionId
 from sluice.plan.archive.repairs import Repair
@@ -24,7 +25,6 @@ from tests.unit.engine.archive.archives import (
     replace_kafka,
     set_restore,
 )
-from tests.unit.engine.world import CLUSTER
 
 
 async def test_labels_names_and_prefixes_add_up_and_what_is_left_out_is_told(world):

@@ -2,6 +2,7 @@
 
 from datetime import timedelta
 
+from harness.simulated_engine.world import BUCKET, CLUSTER
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.times import format_time
 from tests.unit.engine.archive.archives import (
@@ -14,7 +15,6 @@ from tests.unit.engine.archive.archives import (
     replace_kafka,
     set_restore,
 )
-from tests.unit.engine.world import BUCKET, CLUSTER
 
 
 async def test_it_can_be_read_before_its_cluster_exists(world, archive):

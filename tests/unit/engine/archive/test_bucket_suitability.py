@@ -4,13 +4,21 @@ import os
 
 import pytest
 
+from harness.simulated_engine.archive_aging import (
+    ARCHIVE,
+    LOCKED,
+    commit,
+    go_on,
+    open_archive,
+    pass_days,
+    start_archive,
+)
+from harness.simulated_engine.world import BUCKET
+from harness.simulation.bucket import MemoryStore
 from sluice.archive.errors import BucketRefusedError, BucketUnreachableError, RetentionPolicyError
 from sluice.archive.store.interface import DAY_MS
 from sluice.plan.archive.commits import DamagedCopy
-from tests.simulation.bucket import MemoryStore
-from tests.unit.engine.archive.aging import ARCHIVE, LOCKED, commit, go_on, open_archive, pass_days, start_archive
 from tests.unit.engine.archive.archives import read_assignment
-from tests.unit.engine.world import BUCKET
 
 PASSED = ("True", "BucketCheckPassed")
 FAILED = ("False", "BucketCheckFailed")

@@ -5,12 +5,7 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive.errors import BucketRefusedError
-from sluice.archive.format.chain import commit_name
-from sluice.archive.store.interface import BucketLock
-from sluice.archive.upkeep import locked_commits
-from sluice.plan.archive.reencryption_schedule import promise_unreadable
-from tests.unit.engine.archive.aging import (
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     DAY_MS,
     LOCKED,
@@ -25,6 +20,11 @@ from tests.unit.engine.archive.aging import (
     read_values,
     start_archive,
 )
+from sluice.archive.errors import BucketRefusedError
+from sluice.archive.format.chain import commit_name
+from sluice.archive.store.interface import BucketLock
+from sluice.archive.upkeep import locked_commits
+from sluice.plan.archive.reencryption_schedule import promise_unreadable
 from tests.unit.engine.archive.archives import read_assignment, replace_kafka
 from tests.unit.engine.archive.expiry import ON_TIME, archive_old_records, put_limited_topic
 

@@ -4,9 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive.store import batch_deletion
-from sluice.engine.archive import expired_object_deletion
-from tests.unit.engine.archive.aging import (
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     LOCKED,
     assert_sound,
@@ -18,6 +16,8 @@ from tests.unit.engine.archive.aging import (
     read_values,
     start_archive,
 )
+from sluice.archive.store import batch_deletion
+from sluice.engine.archive import expired_object_deletion
 
 
 def list_objects(world, folder):

@@ -2,12 +2,7 @@
 
 import pytest
 
-from sluice.archive.catalog.unreadable_chunks import UnreadableObjects
-from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.format.chain import commit_name
-from sluice.plan.archive.commits import KeyId
-from tests.support.archives import read_archived
-from tests.unit.engine.archive.aging import (
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     VAULT,
     can_open,
@@ -18,6 +13,11 @@ from tests.unit.engine.archive.aging import (
     put_hold,
     read_values,
 )
+from harness.simulation.archive_builder import read_archived
+from sluice.archive.catalog.unreadable_chunks import UnreadableObjects
+from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.format.chain import commit_name
+from sluice.plan.archive.commits import KeyId
 from tests.unit.engine.archive.erasures import erase, finish_day, follow, make_world
 from tests.unit.engine.archive.nightly_erasures import (
     CUSTOMERS,

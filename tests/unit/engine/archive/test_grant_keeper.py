@@ -6,6 +6,9 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.bucket import MemoryBucket
+from harness.simulation.filled_archive import FilledArchive, NewChunk
 from sluice.api.objects import Key
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.reading import replay_read_grants
@@ -17,9 +20,6 @@ from sluice.engine.workers.jobs import WorkerJobs
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerPlan, WorkerSet
 from sluice.manifests.archive_reader_secrets import GRANT_VERSION
 from sluice.plan.archive.commits import PartitionId
-from tests.simulation.bucket import MemoryBucket
-from tests.support.filled_archive import FilledArchive, NewChunk
-from tests.unit.engine.world import World
 
 PLACE = PartitionId("orders", 0)
 

@@ -4,12 +4,21 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from harness.simulated_engine.archive_aging import (
+    ARCHIVE,
+    DAY_MS,
+    LOCKED,
+    commit,
+    go_on,
+    pass_days,
+    put_hold,
+    start_archive,
+)
 from sluice.api.reasons import Reason
 from sluice.archive.upkeep import object_lock_extension
 from sluice.engine.archive import locks
 from sluice.engine.runtime.conditions import write_paused
 from sluice.plan.archive.locks import choose_term_of_held
-from tests.unit.engine.archive.aging import ARCHIVE, DAY_MS, LOCKED, commit, go_on, pass_days, put_hold, start_archive
 from tests.unit.engine.archive.held_locks import find_first_end, start_hold
 
 DAY = timedelta(days=1)

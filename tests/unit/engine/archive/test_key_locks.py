@@ -2,9 +2,9 @@
 
 from datetime import timedelta
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.archive.store.interface import DAY_MS
 from sluice.engine.archive.reconciler import ArchiveReconciler
-from tests.unit.engine.world import CLUSTER, World
 
 
 async def test_the_identity_index_keys_and_amendments_stay_locked_for_longer_than_new_records() -> None:

@@ -3,7 +3,7 @@
 from datetime import timedelta
 from functools import partial
 
-from tests.unit.engine.archive.aging import ARCHIVE, commit, go_on, put_hold, read_values, start_archive
+from harness.simulated_engine.archive_aging import ARCHIVE, commit, go_on, put_hold, read_values, start_archive
 from tests.unit.engine.archive.expiry import archive_old_records
 from tests.unit.engine.last_checks import DestructiveAct, change_after_each_request, list_unnoticed, reconcile_once
 

@@ -4,13 +4,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from sluice.archive.catalog.points import assess_topic
-from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.repository import ArchiveRepository
-from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.archive.commits import PartitionId
-from tests.support.archives import read_archived
-from tests.unit.engine.archive.aging import (
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     DAY_MS,
     LOCKED,
@@ -24,8 +18,14 @@ from tests.unit.engine.archive.aging import (
     read_values,
     start_archive,
 )
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.archive_builder import read_archived
+from sluice.archive.catalog.points import assess_topic
+from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.repository import ArchiveRepository
+from sluice.plan.archive.amendments import NewTimeline
+from sluice.plan.archive.commits import PartitionId
 from tests.unit.engine.replay.replays import find_topic_id
-from tests.unit.engine.world import CLUSTER
 
 
 def write_daily(world, topic_id, days_in_kafka):

@@ -1,7 +1,7 @@
 """A store has clients and connections, so the operator opens few."""
 
+from harness.simulated_engine.world import CLUSTER
 from tests.unit.engine.archive.archives import fail, go_on
-from tests.unit.engine.world import CLUSTER
 
 
 def count_openings(world):

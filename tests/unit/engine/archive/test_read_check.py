@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
+from harness.simulated_engine.world import BUCKET, CLUSTER
 from sluice.archive.errors import BucketRefusedError
 from tests.unit.engine.archive.archives import commit, fail, find_jobs, go_on
-from tests.unit.engine.world import BUCKET, CLUSTER
 
 
 async def test_no_archive_is_created_in_a_bucket_that_refuses_signed_urls(world):

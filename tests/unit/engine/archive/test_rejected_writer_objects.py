@@ -2,10 +2,10 @@
 
 from datetime import timedelta
 
+from harness.simulated_engine.archive_aging import ARCHIVE, commit, go_on
+from harness.simulation.kubernetes.errors import ApiError
 from sluice.api.archive import REPLACE_KEYS_ANNOTATION
 from sluice.engine.runtime.errors import WaitingError
-from tests.simulation.kubernetes.errors import ApiError
-from tests.unit.engine.archive.aging import ARCHIVE, commit, go_on
 from tests.unit.engine.archive.held_locks import find_first_end, start_hold
 
 

@@ -4,10 +4,18 @@ import itertools
 
 import pytest
 
+from harness.simulated_engine.archive_aging import (
+    ARCHIVE,
+    commit,
+    go_on,
+    open_archive,
+    pass_days,
+    read_values,
+    start_archive,
+)
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.archive.repairs import Repair
-from tests.unit.engine.archive.aging import ARCHIVE, commit, go_on, open_archive, pass_days, read_values, start_archive
 from tests.unit.engine.archive.archives import play_verification, read_topics
 
 _REQUESTS = itertools.count()

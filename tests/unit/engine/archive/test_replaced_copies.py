@@ -6,15 +6,8 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.format import replacement_chunk_lists
-from sluice.archive.format.chain import AmendmentChain
-from sluice.archive.upkeep.reencryption import remove_erased_records
-from sluice.engine.erasure.archives import _list_previous_keys
-from sluice.plan.archive.commits import DamagedCopy
-from tests.support.archives import read_archived
-from tests.support.independent_reader import IndependentReader
-from tests.unit.engine.archive.aging import (
+from harness.archive_checks.independent_reader import IndependentReader
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     LOCKED,
     VAULT,
@@ -28,6 +21,13 @@ from tests.unit.engine.archive.aging import (
     read_values,
     survive_kill,
 )
+from harness.simulation.archive_builder import read_archived
+from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.format import replacement_chunk_lists
+from sluice.archive.format.chain import AmendmentChain
+from sluice.archive.upkeep.reencryption import remove_erased_records
+from sluice.engine.erasure.archives import _list_previous_keys
+from sluice.plan.archive.commits import DamagedCopy
 from tests.unit.engine.archive.nightly_erasures import (
     CUSTOMERS,
     archive_days,

@@ -5,11 +5,7 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.api.objects import Key
-from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.keys.root_keys import SecretRootKey, compute_fingerprint
-from tests.simulation.bucket import make_root_key
-from tests.unit.engine.archive.aging import (
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     commit,
     go_on,
@@ -20,6 +16,10 @@ from tests.unit.engine.archive.aging import (
     start_archive,
     survive_kill,
 )
+from harness.simulation.bucket import make_root_key
+from sluice.api.objects import Key
+from sluice.archive.errors import ArchiveKeyError
+from sluice.archive.keys.root_keys import SecretRootKey, compute_fingerprint
 
 KEYS = {"old": b"\1" * 32, "new": b"\2" * 32}
 OLD, NEW = map(compute_fingerprint, KEYS.values())

@@ -4,10 +4,10 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from tests.unit.engine.archive.aging import VAULT, go_on
+from harness.simulated_engine.archive_aging import VAULT, go_on
+from harness.simulated_engine.world import BUCKET
 from tests.unit.engine.archive.erasures import erase, finish_day, follow, make_world
 from tests.unit.engine.erasure.erasures import list_certificates
-from tests.unit.engine.world import BUCKET
 
 WEEK = timedelta(days=7)
 

@@ -6,12 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive.errors import ArchiveKeyError
-from sluice.archive.repository import ArchiveRepository
-from sluice.engine.archive.reconciler import ArchiveReconciler
-from sluice.plan.archive.vault_key_version_schedule import KeyDestruction, plan_versions
-from tests.simulation.bucket import MemoryVault
-from tests.unit.engine.archive.aging import (
+from harness.simulated_engine.archive_aging import (
     ARCHIVE,
     LOCKED,
     VAULT,
@@ -23,7 +18,12 @@ from tests.unit.engine.archive.aging import (
     start_archive,
     survive_kill,
 )
-from tests.unit.engine.world import CLUSTER, World
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.bucket import MemoryVault
+from sluice.archive.errors import ArchiveKeyError
+from sluice.archive.repository import ArchiveRepository
+from sluice.engine.archive.reconciler import ArchiveReconciler
+from sluice.plan.archive.vault_key_version_schedule import KeyDestruction, plan_versions
 
 METRIC = "sluice_archive_key_rotation_timestamp_seconds"
 

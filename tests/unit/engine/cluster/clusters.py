@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Cluster, Key, parse
 from sluice.engine.cluster.objects import ClusterObjects
-from tests.unit.engine.world import World
 
 DEMO = Key("MessagingCluster", "ns", "demo")
 POOL = {"name": "n", "roles": ["broker", "controller"], "replicas": 1, "storage": {"size": "1Gi"}}

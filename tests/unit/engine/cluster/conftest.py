@@ -2,8 +2,8 @@
 
 import pytest
 
+from harness.simulated_engine.world import World
 from tests.unit.engine.cluster.clusters import make_cluster_body
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.api.base import API_VERSION
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels
 from tests.unit.engine.cluster.clusters import load_objects, make_cluster
-from tests.unit.engine.world import World
 
 API_VERSIONS = {"PodDisruptionBudget": "policy/v1", "StatefulSet": "apps/v1"}
 OURS = labels.cluster_labels("demo")

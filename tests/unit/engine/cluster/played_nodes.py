@@ -6,6 +6,7 @@ import copy
 from datetime import timedelta
 from typing import Any
 
+from harness.simulated_engine.world import KilledError, World
 from sluice.api.body import MutableBody
 from sluice.api.certificates import KeysStatus
 from sluice.api.objects import Cluster
@@ -21,7 +22,6 @@ from sluice.manifests.metadata import decode_secret, encode_secret_data
 from sluice.manifests.node import Node
 from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from tests.unit.engine.cluster.clusters import POOL, load_objects, make_cluster, make_cluster_body
-from tests.unit.engine.world import KilledError, World
 
 POOLS = [POOL | {"replicas": 3}]
 CLUSTER = make_cluster(nodePools=POOLS)

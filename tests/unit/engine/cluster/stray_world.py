@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.kafka.log import Partition
 from sluice.api.placement import Transfer
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
@@ -17,10 +19,8 @@ from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
 from sluice.plan.cluster.restarts.restart_gate import NodesUpToDate
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.replicas.stray_folders import StrayBatch, StrayEvidence, StrayFolder
-from tests.simulation.kafka.log import Partition
 from tests.unit.engine.cluster.clusters import POOL, load_objects
 from tests.unit.engine.cluster.played_supervisors import PlayedSupervisors
-from tests.unit.engine.world import CLUSTER, World
 
 IDENTITY = ClusterIdentity(
     cluster_id="c",

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World
 from sluice.api.objects import Key
 from sluice.engine.runtime.errors import UserError
 from sluice.kube import pki
@@ -19,7 +20,6 @@ from tests.unit.engine.cluster.played_nodes import (
     replace_authority,
     set_secret,
 )
-from tests.unit.engine.world import NOW, World
 
 WANTED, ISSUER = "demo-clients-ca", "demo-clients-issuer"
 RUBBISH = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"

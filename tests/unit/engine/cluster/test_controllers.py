@@ -8,12 +8,12 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.cluster.controllers import WantedController, change_voters, observe_departure
 from sluice.engine.cluster.step_values import NodesView
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests import labels
 from tests.unit.engine.cluster.found_objects import OURS, load, make_object
-from tests.unit.engine.world import World
 from tests.unit.plan.cluster.quorums import quorum
 
 

@@ -6,12 +6,12 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, World
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.engine.cluster.disk_metrics import AGAIN, DiskMonitor
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.plan.replicas.follower_lag import TOPICS_PER_BROKER
 from tests.unit.engine.cluster.clusters import DEMO, list_ready_nodes, read_broker_metric
-from tests.unit.engine.world import ADDRESS, World
 
 GIB = 2**30
 

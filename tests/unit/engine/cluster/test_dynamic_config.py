@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError, World
 from sluice.engine.cluster import dynamic_config
 from sluice.engine.cluster.dynamic_config import ConfigResult, apply_dynamic_config
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.cluster.config.settings_in_effect import is_same_value
 from sluice.plan.kafka_types import ConfigValue
-from tests.unit.engine.world import CLUSTER, KilledError, World
 
 WEEK, DAY = "604800000", "86400000"
 POOL = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}

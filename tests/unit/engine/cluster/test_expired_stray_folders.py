@@ -5,17 +5,17 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import edit_replies
+from harness.simulation.kafka.errors import CODES
 from sluice.kafka.supervisors import SupervisorClient, SupervisorError
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.replicas.expired_stray_folders import has_folder_expired
-from tests.simulation.kafka.errors import CODES
 from tests.unit.engine.cluster.stray_world import (
     make_stray_world,
     put_hold,
     reconcile,
     start_log_again,
 )
-from tests.unit.engine.world import edit_replies
 
 HOUR_MS = 3_600_000
 

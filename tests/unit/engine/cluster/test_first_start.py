@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.cluster import NodePool
 from sluice.engine.cluster.identity import ensure_identity
 from sluice.manifests.metadata import decode_secret
@@ -16,7 +17,6 @@ from sluice.plan.cluster.nodes.desired_kafka_nodes import first_controllers_prob
 from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.cluster.storage.volumes import waits_for_another_class
 from tests.unit.engine.cluster.clusters import load_objects, make_cluster
-from tests.unit.engine.world import World
 
 
 def pool(name: str, replicas: int, storage_class: str = "fast") -> dict[str, Any]:

@@ -7,6 +7,9 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.tls import company_pki
+from harness.tls.company_pki import authority, leaf
 from sluice.api.certificates import Subject
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
@@ -18,8 +21,6 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import labels
 from sluice.manifests.metadata import decode_secret, encode_secret_data
-from tests.support import company_pki
-from tests.support.company_pki import authority, leaf
 from tests.unit.engine.cluster.played_nodes import (
     CLUSTER,
     FixedKeyNodes,
@@ -28,7 +29,6 @@ from tests.unit.engine.cluster.played_nodes import (
     read_secret,
     replace_authority,
 )
-from tests.unit.engine.world import World
 
 CAS = {Subject.CA: "demo-cluster-ca", Subject.CLIENTS_CA: "demo-clients-ca", Subject.QUORUM_CA: "demo-quorum-ca"}
 ROOT = authority("Company root")

@@ -1,8 +1,8 @@
 """The steps of a reconciliation share one description of the topics, and the restart gate keeps only what it needs."""
 
+from harness.simulated_engine.world import ADDRESS, World
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.upgrade.restarts import kafka_state, read_kafka_state
-from tests.unit.engine.world import ADDRESS, World
 
 
 async def test_a_snapshot_asks_once_and_reading_kafkas_state_asks_again():

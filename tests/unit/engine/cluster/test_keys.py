@@ -6,12 +6,12 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World
 from sluice.engine.runtime.errors import UserError
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode_secret
 from tests.unit.engine.cluster.played_nodes import FixedKeyNodes, delete_secrets, read_secret, replace_authority
-from tests.unit.engine.world import NOW, World
 
 
 @pytest.fixture

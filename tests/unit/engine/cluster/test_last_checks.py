@@ -1,5 +1,6 @@
 """Changes that arrive while Sluice is about to delete stray folders or the volumes of a cluster."""
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, format_stray_deletion
 from sluice.engine.cluster.deletion_policy import ClusterData
@@ -10,7 +11,6 @@ from sluice.manifests.labels import cluster_labels
 from tests.unit.engine.cluster.clusters import DEMO, make_cluster_body
 from tests.unit.engine.cluster.stray_world import IDENTITY, make_stray_world, put_hold, reconcile
 from tests.unit.engine.last_checks import DestructiveAct, list_unnoticed
-from tests.unit.engine.world import CLUSTER, World
 
 CLAIM = Key("PersistentVolumeClaim", DEMO.namespace, "data")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World, refuse_writes, spy_on
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.certificates import ClusterCertificates
@@ -11,7 +12,6 @@ from sluice.engine.cluster.identity import ensure_identity
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.manifests import labels, names
 from tests.unit.engine.cluster.found_objects import OURS, load, make_object
-from tests.unit.engine.world import World, refuse_writes, spy_on
 
 
 def list_written(world: World) -> list[str]:

@@ -6,6 +6,8 @@ from datetime import UTC, datetime
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.kubernetes import ApiServer
 from sluice.api.base import ClusterReference
 from sluice.api.objects import Key, parse
 from sluice.engine.cluster.deletion_policy import ClusterData
@@ -13,10 +15,8 @@ from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kube.pki import certificate_expiry, make_authority
 from sluice.manifests.labels import cluster_labels
 from sluice.manifests.metadata import encode_secret_data
-from tests.simulation.kubernetes import ApiServer
 from tests.unit.engine.cluster.clusters import DEMO, POOL, list_ready_nodes, make_cluster_body
 from tests.unit.engine.user.users import make_login_world
-from tests.unit.engine.world import CLUSTER, World
 
 NAMES = [f"demo-nodes-{number}" for number in range(3)]
 READY = {

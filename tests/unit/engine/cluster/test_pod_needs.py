@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.cluster.pod_templates import explain_missing_needs, find_missing_needs
-from tests.unit.engine.world import World
 
 TEMPLATE = {
     "serviceAccountName": "kafka",

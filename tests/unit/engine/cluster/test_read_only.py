@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from unittest.mock import Mock
 
+from harness.simulated_engine.world import CLUSTER, World, keep_unknown_fields
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.unit.engine.world import CLUSTER, World, keep_unknown_fields
 
 
 async def test_they_stop_though_the_clusters_spec_cant_be_read() -> None:

@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from harness.simulated_engine.world import NOW, KilledError, World
 from sluice.api.certificates import FirstExpiry, Subject
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.engine.cluster.keys.broker_certificate_secrets import OWN
@@ -30,7 +31,6 @@ from sluice.plan.cluster.keys.rotations import CertificateLife, describe_ignored
 from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from tests.unit.engine.cluster.clusters import load_objects
 from tests.unit.engine.cluster.played_nodes import CLUSTER, ReloadingNodes, edit_secret, read_secret
-from tests.unit.engine.world import NOW, KilledError, World
 
 MINUTE = timedelta(minutes=1)
 CAS = ("demo-cluster-ca", "demo-clients-ca", "demo-quorum-ca")

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import NOW
 from sluice.api.base import API_VERSION
 from sluice.api.objects import key_of
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
@@ -19,7 +20,6 @@ from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, Reassignme
 from sluice.plan.replicas.move_selection import PlacementBrokers
 from tests.unit.engine.cluster.clusters import DEMO, load_objects
 from tests.unit.engine.cluster.zoned_nodes import add_machines, apply_pools, forbid_machines, make_pool, schedule_pod
-from tests.unit.engine.world import NOW
 
 CONTROL_PLANE = {"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}
 

@@ -9,6 +9,7 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.stray_deletion import (
     DELETE_STRAY_ANNOTATION,
     DELETE_STRAY_BY,
@@ -25,7 +26,6 @@ from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.replicas.stray_folders import StrayFolder
 from tests.unit.engine.cluster.clusters import POOL
 from tests.unit.engine.cluster.played_supervisors import PlayedSupervisors
-from tests.unit.engine.world import CLUSTER, World
 
 IDENTITY = ClusterIdentity(
     cluster_id="c",

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, edit_replies
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.erasure.find_key_copies import find_copies
 from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, SupervisorUnreachableError
@@ -18,7 +19,6 @@ from tests.unit.engine.cluster.stray_world import (
     reconcile,
     start_log_again,
 )
-from tests.unit.engine.world import CLUSTER, edit_replies
 
 MINUTE = timedelta(minutes=1)
 

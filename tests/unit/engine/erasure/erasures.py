@@ -5,6 +5,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
 
+from harness.simulated_engine.world import World, edit_replies
+from harness.simulation.kafka import NewRecord
+from harness.simulation.kafka.topics import Topic
 from sluice.api.erasure import SECRET_TYPE
 from sluice.api.objects import Key
 from sluice.engine.erasure.reconciler import ErasureReconciler
@@ -16,9 +19,6 @@ from sluice.journal.audit import AuditLog
 from sluice.journal.audit_entries import AuditFact, AuditRecord
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.erasure.compaction_settings import DIRTY_RATIO
-from tests.simulation.kafka import NewRecord
-from tests.simulation.kafka.topics import Topic
-from tests.unit.engine.world import World, edit_replies
 
 KEY = b"ann@example.com"
 TOPIC = "customers"

@@ -7,8 +7,8 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from tests.unit.engine.erasure.erasures import TOPIC, list_certificates, make_filled_world, put_erasure, read_phase
-from tests.unit.engine.world import CLUSTER
 
 DAY = 86_400_000
 FIRST = "2026-11-25T02:06:00Z"

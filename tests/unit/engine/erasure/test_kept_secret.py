@@ -2,6 +2,7 @@
 
 import pytest
 
+from harness.simulated_engine.world import refuse_writes
 from sluice.api.objects import Key
 from sluice.kube.errors import KubeError
 from tests.unit.engine.erasure.erasures import (
@@ -13,7 +14,6 @@ from tests.unit.engine.erasure.erasures import (
     read_phase,
     run_to_end,
 )
-from tests.unit.engine.world import refuse_writes
 
 
 async def test_the_topic_gets_its_settings_back_and_the_certificate_waits():

@@ -7,10 +7,10 @@ from functools import partial
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from tests.unit.engine.erasure.erasures import TOPIC, find_tombstones, make_filled_world, put_erasure, run_round
 from tests.unit.engine.last_checks import DestructiveAct, list_unnoticed, reconcile_once
-from tests.unit.engine.world import World
 
 ERASURE = Key("Erasure", "ns", "request")
 READING_THE_TOPIC = ["DescribeCluster", "Metadata", "DescribeConfigs"]

@@ -6,9 +6,10 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER, World
+from harness.simulation.kafka import Call
 from sluice.api.objects import Key
 from sluice.plan.erasure.compaction_settings import MIN_LAG
-from tests.simulation.kafka import Call
 from tests.unit.engine.erasure.erasures import (
     COMPACTED,
     FOLLOWER,
@@ -32,7 +33,6 @@ from tests.unit.engine.erasure.erasures import (
     stop_compaction,
     write_record,
 )
-from tests.unit.engine.world import ADDRESS, CLUSTER, World
 
 DAILY = {"retention.ms": "86400000", "segment.ms": "3600000"}
 

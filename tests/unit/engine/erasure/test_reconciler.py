@@ -10,6 +10,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError, World
 from sluice.api.objects import Key
 from sluice.cel.expressions import compile_cel
 from sluice.engine.erasure import reconciler, search_and_tombstones
@@ -46,7 +47,6 @@ from tests.unit.engine.erasure.erasures import (
     stop_compaction,
     write_record,
 )
-from tests.unit.engine.world import CLUSTER, KilledError, World
 
 EXTERNAL = {"external": {"bootstrapServers": ["a:1"]}, "allowedNamespaces": ["ns", "other"]}
 SECRET = Key("Secret", "ns", "request")

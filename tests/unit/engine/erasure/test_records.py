@@ -6,13 +6,13 @@ import asyncio
 
 import pytest
 
+from harness.simulated_engine.world import NOW
 from sluice.engine.erasure import search_and_tombstones
 from sluice.engine.erasure.search_and_tombstones import search_batches
 from sluice.engine.erasure.shared_key_searches import SoughtKey
 from sluice.kafka.records.compression import CODEC_NAMES
 from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.plan.erasure.key_search import MOST_OFFSETS, KeySearch, ReplicaSpan
-from tests.unit.engine.world import NOW
 
 
 def batch(pairs: list[tuple[bytes | None, bytes | None]], codec: int = 0) -> memoryview:

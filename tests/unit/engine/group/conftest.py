@@ -2,8 +2,8 @@
 
 import pytest
 
+from harness.simulated_engine.world import World
 from tests.unit.engine.group.groups import make_snapshot_world
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

@@ -5,17 +5,17 @@ from datetime import timedelta
 from itertools import count
 from unittest.mock import patch
 
+from harness.simulated_engine.patches import UNTIL_TEST_ENDS
+from harness.simulated_engine.world import NOW, KilledError, World
+from harness.simulation.kafka import Commit
+from harness.simulation.kafka.filling import fill_partition
+from harness.simulation.kafka.groups import Group
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.journal import group_snapshots, ledger
 from sluice.journal.group_snapshots import parse_snapshot
 from sluice.journal.internal_topic import InternalTopic
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
-from tests.simulation.kafka import Commit
-from tests.simulation.kafka.filling import fill_partition
-from tests.simulation.kafka.groups import Group
-from tests.unit.engine.world import NOW, KilledError, World
-from tests.unit.patches import UNTIL_TEST_ENDS
 
 A, B = TopicPartition("a", 0), TopicPartition("a", 1)
 

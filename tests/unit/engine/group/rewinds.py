@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.journal.rewind_ledger import RewindEntry, RewindState
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.rewind.new_group_offsets import PositionMove, RewindPlan
 from sluice.plan.times import format_time
 from tests.unit.engine.group.groups import add_to_ledger
-from tests.unit.engine.world import World
 
 
 def add_rewind(world: World, to: Mapping[TopicPartition, int], state: str = "completed", **other: Any) -> None:

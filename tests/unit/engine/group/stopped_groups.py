@@ -5,9 +5,9 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from tests.unit.engine.group.groups import A, B, commit, lose_offsets, put_group, scan_later
-from tests.unit.engine.world import World
 
 READ = {A: 6, B: 7}
 

@@ -7,6 +7,7 @@ from itertools import pairwise
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.plan.backpressure.user_quota import STEP
 from sluice.plan.kafka_types import TopicPartition
@@ -26,7 +27,6 @@ from tests.unit.engine.group.traffic import (
     restart_operator,
     run_for,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 SHOP, BILLING = Key("User", "ns", "shop"), Key("ConsumerGroup", "ns", "billing")
 ELSEWHERE = {"name": "shop", "namespace": "other"}

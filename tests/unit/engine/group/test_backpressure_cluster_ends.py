@@ -6,6 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import Key
 from sluice.engine.cluster import reconciler as clusters
@@ -21,7 +22,6 @@ from tests.unit.engine.group.traffic import (
     restart_operator,
     run_for,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 SHOP, BILLING = Key("User", "ns", "shop"), Key("ConsumerGroup", "ns", "billing")
 COMMAND = "--alter --entity-type users --entity-name shop --delete-config producer_byte_rate"

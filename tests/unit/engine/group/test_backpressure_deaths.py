@@ -12,6 +12,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from harness.simulated_engine.world import KilledError, World
 from sluice.api.objects import Key
 from sluice.plan.backpressure.user_quota import STEP
 from tests.unit.engine.group.traffic import (
@@ -25,7 +26,6 @@ from tests.unit.engine.group.traffic import (
     restart_operator,
     run_for,
 )
-from tests.unit.engine.world import KilledError, World
 
 SHOP: Final = Key("User", "ns", "shop")
 OWN: Final = {"producerByteRate": 100_000}

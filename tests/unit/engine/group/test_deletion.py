@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER, World
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from tests.unit.engine.group.groups import A, B, commit, put_group, scan_and_die
-from tests.unit.engine.world import ADDRESS, CLUSTER, World
 
 
 async def apply_group(world: World, **spec: Any) -> Key:

@@ -8,11 +8,11 @@ from functools import partial
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from tests.unit.engine.group.groups import A, commit, make_snapshot_world, put_group
 from tests.unit.engine.group.stopped_groups import READ, put_expired_group
 from tests.unit.engine.last_checks import DestructiveAct, list_unnoticed, reconcile_once
-from tests.unit.engine.world import World
 
 GROUP = Key("ConsumerGroup", "ns", "g")
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import Key
@@ -19,7 +20,6 @@ from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.runtime import conditions
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.engine.group.groups import commit, fill, make_group_world
-from tests.unit.engine.world import NOW, World
 
 A = TopicPartition("a", 0)
 SPEC = {"topics": ["a"], "lagObjective": {"maxRecords": 100, "targetPercent": 99.9}}

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World, once_at
 from sluice.api.reasons import Reason
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.runtime.bulk import get_readable
@@ -24,7 +25,6 @@ from tests.unit.engine.group.groups import (
     scan_later,
 )
 from tests.unit.engine.group.stopped_groups import READ, put_expired_group, put_stopped_group
-from tests.unit.engine.world import World, once_at
 
 
 @pytest.mark.parametrize("start", ["Latest", "Earliest", "Client"])

@@ -7,6 +7,8 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, NOW, World
+from harness.simulation.kafka.log import Partition
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
@@ -15,9 +17,7 @@ from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import TopicPartition
-from tests.simulation.kafka.log import Partition
 from tests.unit.engine.group.groups import commit, fill, lose_offsets, make_group_world, recreate_topic
-from tests.unit.engine.world import ADDRESS, NOW, World
 
 A = TopicPartition("a", 0)
 OBJECTIVE = {"maxRecords": 100, "maxSeconds": 60}

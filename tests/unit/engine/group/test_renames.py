@@ -1,8 +1,8 @@
 """A ConsumerGroup that takes over from a deleted one."""
 
+from harness.simulated_engine.world import World
 from sluice.engine.runtime.errors import ChangedError
 from tests.unit.engine.group.groups import put_group
-from tests.unit.engine.world import World
 
 
 async def test_a_successor_gets_the_status_of_a_group_that_is_deleted_during_its_reconciliation(world: World) -> None:

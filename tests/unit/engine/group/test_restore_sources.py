@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.journal import ledger
 from sluice.journal.group_snapshots import TOPIC, SnapshotTopic
 from sluice.plan.group.lost_offsets import with_rewinds
@@ -16,7 +17,6 @@ from sluice.plan.kafka_types import TopicPartition
 from tests.unit.engine.group.groups import A, B, list_kept, lose_offsets, put_group, scan_later
 from tests.unit.engine.group.rewinds import add_rewind
 from tests.unit.engine.group.stopped_groups import READ, put_expired_group
-from tests.unit.engine.world import World
 
 
 @pytest.mark.parametrize("offset", [1, 90])

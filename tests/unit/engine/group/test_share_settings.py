@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, NOW, World, lose_connection
+from harness.simulation.kafka.settings import GROUP_SETTINGS
 from sluice.engine.group.share_settings import ShareSettingsStep
 from sluice.engine.group.step_interface import GroupScan, ObservedGroup
 from sluice.engine.runtime.conditions import write_fields
@@ -21,9 +23,7 @@ from sluice.plan.group.share_groups import (
     share_position,
 )
 from sluice.plan.kafka_types import ConfigValue
-from tests.simulation.kafka.settings import GROUP_SETTINGS
 from tests.unit.engine.group.groups import make_group_world
-from tests.unit.engine.world import CLUSTER, NOW, World, lose_connection
 
 RESET, DELIVERIES = "share.auto.offset.reset", "share.delivery.count.limit"
 

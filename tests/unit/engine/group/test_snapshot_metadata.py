@@ -1,7 +1,7 @@
 """Snapshots keep the metadata of committed offsets, and no commit of Sluice's drops metadata that is still true."""
 
+from harness.simulation.kafka import Commit
 from sluice.journal import group_snapshots
-from tests.simulation.kafka import Commit
 from tests.support.commit_metadata import commit_of_streams, read_metadata
 from tests.unit.engine.group.groups import A, B, list_kept, lose_offsets, put_group, scan_later
 from tests.unit.engine.group.rewinds import add_rewind

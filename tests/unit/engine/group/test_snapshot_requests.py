@@ -6,11 +6,11 @@ import asyncio
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
 from sluice.api.objects import Key, parse
 from sluice.cli.group_snapshots import request_snapshot
 from tests.unit.engine.group.groups import put_group
-from tests.unit.engine.world import World
 
 
 async def run_snapshot_command(world: World, key: Key) -> int:

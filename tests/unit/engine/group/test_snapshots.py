@@ -6,14 +6,14 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, edit_replies, lose_connection, once_at
+from harness.simulation.kafka.errors import CODES
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
 from sluice.journal.group_snapshots import TOPIC
 from sluice.journal.rewind_positions import MARK
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
-from tests.simulation.kafka.errors import CODES
 from tests.unit.engine.group.groups import A, B, commit, list_kept, lose_object, put_group, scan_and_die, scan_later
-from tests.unit.engine.world import CLUSTER, World, edit_replies, lose_connection, once_at
 
 
 @pytest.fixture

@@ -8,15 +8,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from harness.simulated_engine.world import World, spy_on
+from harness.simulation.subjects.starts.rules import LogEntry, PartitionLog, list_broken_rules
 from sluice.engine.group.start_by_time import starts_by_time
 from sluice.kafka import offset_at_time
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.records.offset_at_time import DISORDER_MS, DeletedRecords, OlderRecords, TimeStart
 from sluice.plan.warnings.start_warnings import warn_of_group_starts
 from sluice.plan.warnings.warning_codes import list_texts
-from tests.simulation.subjects.starts.rules import LogEntry, PartitionLog, list_broken_rules
 from tests.unit.engine.replay.planning.timed_logs import PLACE, make_log_world
-from tests.unit.engine.world import World, spy_on
 
 DAY = 24 * DISORDER_MS
 NOW = 400 * DAY

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, World, once_at
 from sluice.api.objects import Key
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.engine.group.groups import commit, fill, lose_offsets, make_group_world
-from tests.unit.engine.world import ADDRESS, World, once_at
 
 A0, A1 = TopicPartition("a", 0), TopicPartition("a", 1)
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.base import ConditionType
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
@@ -19,7 +20,6 @@ from sluice.engine.runtime.steps import DepartureReason, Reports, StepReport
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.engine.group.groups import fill, make_group_world
-from tests.unit.engine.world import World
 
 DENIED = KafkaRefusedError(Reason.KAFKA_REFUSED, "no", code="GROUP_AUTHORIZATION_FAILED")
 FINALIZER = ["sluice.dev/consumergroup"]

@@ -8,6 +8,8 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import Any, Final
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER, NOW, World
+from harness.simulation.kafka.filling import RECORD_BYTES
 from sluice.api.objects import Key
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -16,9 +18,7 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import TopicPartition
-from tests.simulation.kafka.filling import RECORD_BYTES
 from tests.unit.engine.group.groups import commit, fill, find_end
-from tests.unit.engine.world import ADDRESS, CLUSTER, NOW, World
 
 MINIMUM_QUOTA: Final = 2000
 TICK: Final = 15

@@ -5,14 +5,14 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import PurePosixPath
 
+from harness.simulated_engine.world import CLUSTER, SLUICE, in_background
+from harness.simulation.jobs import MountedPath, MountedVolumes
 from sluice.api.objects import Key
 from sluice.api.standby import PromotionMode
 from sluice.plan.standby.handover import HandoverStage, PromotionRequest
 from sluice.worker.archiver.process import ArchiveWriter
-from tests.simulation.jobs import MountedPath, MountedVolumes
 from tests.unit.engine.archive.archives import find_jobs, open_bucket, read_assignment, read_volume
 from tests.unit.engine.restore.restores import pass_time
-from tests.unit.engine.world import CLUSTER, SLUICE, in_background
 
 ARCHIVE = Key("Archive", CLUSTER.namespace, "main")
 REQUEST = PromotionRequest(

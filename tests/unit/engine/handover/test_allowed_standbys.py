@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.doctor.object_advice import diagnose_object
 from sluice.plan.handover.closing import DENY_WRITE
@@ -26,7 +27,6 @@ from tests.unit.engine.handover.primaries import (
     run_until,
 )
 from tests.unit.engine.restore.restores import pass_time, restart_operator, story
-from tests.unit.engine.world import CLUSTER
 
 OPEN = {"Read", "Write"}
 WEST = "4e57635c7f"

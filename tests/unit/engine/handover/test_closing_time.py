@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from harness.simulated_engine.world import in_background
 from tests.unit.engine.handover.primaries import (
     ARCHIVE,
     deliver_topics,
@@ -13,7 +14,6 @@ from tests.unit.engine.handover.primaries import (
     request_switchover,
 )
 from tests.unit.engine.restore.restores import pass_time, story
-from tests.unit.engine.world import in_background
 
 REQUEST_SECONDS = 0.02
 LONGEST_SECONDS = 10.45

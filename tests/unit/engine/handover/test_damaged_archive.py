@@ -4,6 +4,8 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.bucket import make_root_key
 from sluice.api.standby import CANCEL_SWITCHOVER, PromotionMode
 from sluice.archive.format.chain import commit_name
 from sluice.archive.repository import ArchiveRepository
@@ -13,7 +15,6 @@ from sluice.kube.errors import KubeError
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.standby.handover import HandoverStage
 from sluice.plan.standby.status import TAKEN_BACK
-from tests.simulation.bucket import make_root_key
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.handover.primaries import (
     ARCHIVE,
@@ -28,7 +29,6 @@ from tests.unit.engine.handover.primaries import (
     stop,
 )
 from tests.unit.engine.restore.restores import pass_time, restart_operator, story
-from tests.unit.engine.world import CLUSTER
 
 OPEN = {"Read", "Write"}
 FAULTS = ("damaged commit", "lost commits", "damaged amendment", "invalid schedule", "failing step")

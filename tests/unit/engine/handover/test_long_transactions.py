@@ -4,6 +4,7 @@ from contextlib import suppress
 
 import pytest
 
+from harness.simulated_engine.world import SLUICE, KilledError
 from sluice.plan.standby.handover import HandoverStage
 from tests.unit.engine.handover.primaries import (
     ARCHIVE,
@@ -16,7 +17,6 @@ from tests.unit.engine.handover.primaries import (
     run_until,
 )
 from tests.unit.engine.restore.restores import restart_operator, story
-from tests.unit.engine.world import SLUICE, KilledError
 
 
 def begin(world, name, timeout_ms=600_000):

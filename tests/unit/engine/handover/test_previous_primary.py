@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.api.objects import Key
 from sluice.api.replay import ReplayJobSpec
 from sluice.archive.format.handovers import handover_name
@@ -26,7 +27,6 @@ from tests.unit.engine.handover.primaries import (
     stop,
 )
 from tests.unit.engine.restore.restores import restart_operator, run_workers, story
-from tests.unit.engine.world import CLUSTER
 
 WEST = Key("MessagingCluster", CLUSTER.namespace, "west")
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, SLUICE
 from tests.unit.engine.handover.primaries import (
     ARCHIVE,
     change_handover,
@@ -12,7 +13,6 @@ from tests.unit.engine.handover.primaries import (
 )
 from tests.unit.engine.restore.restores import story
 from tests.unit.engine.standby.standbys import find_topic_id
-from tests.unit.engine.world import CLUSTER, SLUICE
 
 
 def delete(world):

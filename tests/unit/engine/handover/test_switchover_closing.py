@@ -7,6 +7,8 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, SLUICE, KilledError, delay_acls
+from harness.simulation.kafka.groups import Commit
 from sluice.api.reasons import Reason
 from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.archive.errors import NameTakenError
@@ -18,7 +20,6 @@ from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.handover.acceptance import list_unfinished_work
 from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.standby.handover import HandoverStage, LossReport
-from tests.simulation.kafka.groups import Commit
 from tests.support.commit_metadata import commit_of_streams
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.handover.primaries import (
@@ -39,7 +40,6 @@ from tests.unit.engine.handover.primaries import (
     stop,
 )
 from tests.unit.engine.restore.restores import pass_time, restart_operator, story
-from tests.unit.engine.world import CLUSTER, SLUICE, KilledError, delay_acls
 
 OPEN = {"Read", "Write"}
 

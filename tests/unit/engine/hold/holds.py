@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.engine.hold import reconciler
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.world import CLUSTER, World
 
 OWN = {"nodePools": [{"name": "kafka", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}]}
 RULES = cluster_deny_acls() | topic_deny_acls("orders")

@@ -2,6 +2,7 @@
 
 import pytest
 
+from harness.simulated_engine.world import refuse_writes
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.hold import reconciler
@@ -12,7 +13,6 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.kube.errors import KubeError
 from sluice.plan.hold.deny_acls import topic_deny_acls
 from tests.unit.engine.hold.holds import RULES, no_pauses, policy, put_hold, read_protected_objects, release, world
-from tests.unit.engine.world import refuse_writes
 
 __all__ = ["no_pauses", "world"]
 

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, edit_replies, once_at
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.api.retention_hold import RetentionHoldSpec
@@ -26,7 +27,6 @@ from tests.unit.engine.hold.holds import (
     release,
     world,
 )
-from tests.unit.engine.world import CLUSTER, World, edit_replies, once_at
 
 __all__ = ["no_pauses", "world"]
 

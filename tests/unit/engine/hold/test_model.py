@@ -13,13 +13,13 @@ from datetime import datetime, timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
 from sluice.api.objects import Key
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from tests.unit.engine.hold.holds import release
 from tests.unit.engine.window.windows import make_window_world, put_topic, restart_and_relist, restore_topic
-from tests.unit.engine.world import CLUSTER, KilledError
 
 HISTORIES = int(os.environ.get("SLUICE_TEST_HISTORIES", "40"))
 STEPS = 30

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.simulated_engine.world import KilledError, edit_replies, refuse_writes
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.topic.reconciler import TopicReconciler
@@ -15,7 +16,6 @@ from sluice.plan.times import format_time
 from tests.support.released_code import run_in_release
 from tests.unit.engine.hold.holds import make_hold_world, no_pauses, policy, put_hold, release, world
 from tests.unit.engine.window.backups import back_up
-from tests.unit.engine.world import KilledError, edit_replies, refuse_writes
 
 __all__ = ["no_pauses", "world"]
 

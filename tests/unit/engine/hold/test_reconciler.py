@@ -7,6 +7,16 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import (
+    CLUSTER,
+    SLUICE,
+    KilledError,
+    World,
+    delay_acls,
+    edit_replies,
+    keep_unknown_fields,
+)
+from harness.simulation.kafka.errors import CODES
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.hold.status import CHECK_SECONDS
@@ -15,7 +25,6 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.audit_entries import AuditFact
 from sluice.kafka.errors import KafkaError
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
-from tests.simulation.kafka.errors import CODES
 from tests.unit.engine.hold.holds import (
     CLIENTS,
     OWN,
@@ -29,7 +38,6 @@ from tests.unit.engine.hold.holds import (
     release,
     world,
 )
-from tests.unit.engine.world import CLUSTER, SLUICE, KilledError, World, delay_acls, edit_replies, keep_unknown_fields
 
 __all__ = ["no_pauses", "world"]
 

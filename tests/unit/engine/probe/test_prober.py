@@ -12,6 +12,7 @@ from unittest.mock import Mock
 import pytest
 from prometheus_client.exposition import generate_latest
 
+from harness.simulated_engine.world import World, until
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.probe import prober as module
@@ -21,7 +22,6 @@ from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.observability.metrics import ProbeMetrics
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
-from tests.unit.engine.world import World, until
 
 CLUSTER = Key("MessagingCluster", "ns", "demo")
 SETTINGS = ConnectionSettings(bootstrap_servers=("k:9092",))

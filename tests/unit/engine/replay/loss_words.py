@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import ReplayJob
 from sluice.cli.replay.watch import describe_ending
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import World
 
 LOSS: Final = re.compile(
     r"\b(nothing|lost|loss|missing|left out|skip\w*|dropped|deleted|gone|unread|never|fail\w*|warn\w*|twice"

@@ -3,6 +3,9 @@
 import json
 from datetime import timedelta
 
+from harness.simulated_engine.world import CLUSTER, NOW, World
+from harness.simulation.kafka import NewRecord
+from harness.simulation.kubernetes.schema import Schema
 from sluice.api.objects import Key
 from sluice.engine.replay import cleanup, running, suspend_resume_cancel
 from sluice.engine.replay.planning import active_producers, changed_spec, estimate
@@ -14,10 +17,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.metadata import encode_secret_data
 from sluice.worker import dry_run
 from sluice.worker.assignment import Assignment
-from tests.simulation.kafka import NewRecord
-from tests.simulation.kubernetes.schema import Schema
 from tests.unit.engine.replay.traces import OPERATOR, Traces
-from tests.unit.engine.world import CLUSTER, NOW, World
 
 JOB = Key("ReplayJob", "ns", "job")
 LOGIN = {"tls": {}, "authentication": {"type": "SCRAM-SHA-512", "secretName": "login"}}

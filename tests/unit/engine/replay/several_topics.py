@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from harness.simulated_engine.world import World
 from tests.unit.engine.replay.replays import add_source, add_targets
-from tests.unit.engine.world import World
 
 SHOP: dict[str, Any] = {
     "source": {"topics": [{"topic": "orders"}, {"topic": "payments"}]},

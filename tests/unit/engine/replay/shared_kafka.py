@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import CLUSTER, World
 
 OWN = Key(CLUSTER.kind, JOB.namespace, CLUSTER.name)
 KAFKA = "cluster"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from tests.unit.engine.replay.replays import put_object
-from tests.unit.engine.world import World
 
 There = Key("MessagingCluster", "kafka", "other")
 TARGET: dict[str, Any] = {"target": {"topic": "target", "clusterRef": {"name": "other", "namespace": "kafka"}}}

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.engine.replay import running
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError
@@ -32,7 +33,6 @@ from tests.unit.engine.replay.replays import (
 )
 from tests.unit.engine.replay.target_cluster import TARGET, There, cluster
 from tests.unit.engine.replay.traces import Traces
-from tests.unit.engine.world import World
 from tests.unit.plan.replay.planning.plan_inputs import spec
 
 

@@ -7,6 +7,8 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.lifetime import KilledError, Lifetime
 from sluice.api.base import DRY_RUN_OF
 from sluice.api.reasons import Reason
 from sluice.engine.replay import running
@@ -16,10 +18,8 @@ from sluice.journal.ledger import Ledger, LedgerState
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.planning.duplicate_warnings import SharedOffsets, warn_of_repeats
 from sluice.plan.warnings.warning_codes import WarningCode
-from tests.support.lifetime import KilledError, Lifetime
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
 from tests.unit.engine.replay.replays import JOB, add_source, put_topic, recreate_topic, write_records
-from tests.unit.engine.world import World
 
 
 def message(world: World) -> str:

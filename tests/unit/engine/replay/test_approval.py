@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.replay.planning.frozen_plan import warn_of_changed_schemas
@@ -16,7 +17,6 @@ from sluice.worker.selection.record_rules import ValueRule
 from tests.support.plan_warnings import warnings_of
 from tests.unit.engine.replay.replays import JOB, make_replay_world, put_cluster, put_topic, write_records
 from tests.unit.engine.replay.rewind.rewinds import add_rewind
-from tests.unit.engine.world import World
 
 AT = "2026-11-24T12:00:00Z"
 

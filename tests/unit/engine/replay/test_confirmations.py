@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from tests.unit.engine.replay.replays import JOB, put_cluster, put_topic
-from tests.unit.engine.world import World
 
 AT = "2026-11-24T12:00:00Z"
 SKIPS = {"onInvalid": "Skip"}

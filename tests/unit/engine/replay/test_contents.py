@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.journal import audit, ledger
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
@@ -16,7 +17,6 @@ from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import RecordRules, ValueRule
 from tests.unit.engine.replay.replays import add_source, put_cluster, put_topic
 from tests.unit.engine.replay.traces import list_records
-from tests.unit.engine.world import World
 from tests.unit.worker.selection.source_logs import SourceBatch, log_bytes, pieces_of
 from tests.unit.worker.selection.validated_logs import SCHEMA
 

@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.schema.schema import Schema, Schemas
 from sluice.worker.selection.record_rules import RedriveRoute, RedriveRules, ValueRule
 from tests.unit.engine.replay.credentials.logins import login
 from tests.unit.engine.replay.replays import JOB, add_targets, find_topic_id, put_topic
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

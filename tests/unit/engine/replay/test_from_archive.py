@@ -5,6 +5,8 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, NOW
+from harness.simulation.archive_builder import ArchiveBuilder, ArchivedRecord
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayJobSpec
@@ -16,7 +18,6 @@ from sluice.plan.archive.commits import DamagedCopy, Gap, GapCause, PartitionId
 from sluice.plan.replay.planning.archive import warn_of_unarchived_topic
 from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.worker.assignment import ArchiveReading
-from tests.support.archives import ArchiveBuilder, ArchivedRecord
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
 from tests.unit.engine.replay.planning.schema_versions import FIRST, SECOND, list_versions
 from tests.unit.engine.replay.replays import (
@@ -32,7 +33,6 @@ from tests.unit.engine.replay.replays import (
     start_replay,
     write_records,
 )
-from tests.unit.engine.world import CLUSTER, NOW
 
 DAY_MS = 86_400_000
 NOW_MS = int(NOW.timestamp() * 1000)

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, World, edit_replies
 from sluice.engine.runtime.errors import NotLeaderError
 from sluice.journal.ledger import TOPIC, Ledger, LedgerEntry, LedgerState
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.wire.brokers import BrokerConnections
 from tests.unit.engine.replay.ledger_entries import KEY, entry
-from tests.unit.engine.world import ADDRESS, World, edit_replies
 
 COMPACTED = {"cleanup.policy": "compact"}
 

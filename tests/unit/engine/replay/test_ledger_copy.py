@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.journal.ledger import TOPIC, Ledger, LedgerState
 from sluice.journal.ledger_copy import LedgerCopy
 from tests.unit.engine.replay.ledger_entries import entry
-from tests.unit.engine.world import World
 
 
 class BothLedgers:

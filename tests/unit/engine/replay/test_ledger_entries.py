@@ -7,12 +7,12 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.replay.identity import ledger_key_of
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.kafka.records.leader_epochs import UNKNOWN
 from tests.unit.engine.replay.planning.failed_replays import leave_failed_replay, ranges
 from tests.unit.engine.replay.replays import JOB, put_topic
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

@@ -11,6 +11,8 @@ from typing import Any, Final
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.lifetime import KilledError, Lifetime
 from sluice.engine.replay import running
 from sluice.engine.replay.identity import ledger_key_of
 from sluice.engine.replay.planning import changed_spec
@@ -21,9 +23,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
-from tests.support.lifetime import KilledError, Lifetime
 from tests.unit.engine.replay.replays import JOB, put_topic
-from tests.unit.engine.world import World
 
 
 def between(start: int, end: int) -> dict[str, Any]:

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.position.offset_metadata import Counts
 from tests.unit.engine.replay.planning.failed_replays import FAILS, SAID, SKIPS, delete, leave_failed_replay, message
 from tests.unit.engine.replay.replays import put_topic, write_records
-from tests.unit.engine.world import World
 
 LEFT_OUT = (
     "and records that the earlier spec skipped aren't copied by this run (6 invalid). To copy the whole range again"

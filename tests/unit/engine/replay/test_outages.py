@@ -6,10 +6,10 @@ import json
 from datetime import timedelta
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.kafka.errors import KafkaRefusedError
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import World
 
 POD = Key("Pod", JOB.namespace, "worker")
 

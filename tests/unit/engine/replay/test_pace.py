@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_pace import Pace
 from sluice.engine.replay.assignment import worker_rates
@@ -23,7 +24,6 @@ from sluice.worker.selection.pass_through_or_repack import MOST_TOGETHER
 from tests.support.plan_warnings import codes_of
 from tests.unit.engine.replay.credentials.logins import login
 from tests.unit.engine.replay.replays import JOB, deny_operator
-from tests.unit.engine.world import World
 
 BILLING = {"group": "billing", "lagAbove": 1000}
 REDRIVE = {

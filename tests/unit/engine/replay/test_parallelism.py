@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
-from tests.unit.engine.world import World
 
 
 def workers(world: World) -> int:

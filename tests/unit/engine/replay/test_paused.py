@@ -6,9 +6,9 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World, until
 from tests.unit.engine.replay.replays import JOB
 from tests.unit.engine.replay.rewind.rewinds import add_rewind
-from tests.unit.engine.world import World, until
 
 PAUSED = {"paused": "true"}
 

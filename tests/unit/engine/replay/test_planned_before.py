@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from tests.unit.engine.replay.planning.failed_replays import leave_failed_replay, ranges
 from tests.unit.engine.replay.replays import put_topic
-from tests.unit.engine.world import World
 
 SAID = {"format": "JSONSchema", "definition": '{"type": "object"}'}
 

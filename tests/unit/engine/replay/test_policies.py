@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from tests.unit.engine.replay.replays import JOB, put_cluster, put_topic
 from tests.unit.engine.replay.shared_kafka import KAFKA, OWN, phase, set_kafka_id
-from tests.unit.engine.world import CLUSTER, World
 
 
 @pytest.fixture

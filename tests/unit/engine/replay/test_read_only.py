@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from tests.unit.engine.replay.replays import JOB, delete_cluster, put_cluster
-from tests.unit.engine.world import CLUSTER, World
 
 
 async def running(world: World) -> None:

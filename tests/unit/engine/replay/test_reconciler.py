@@ -8,6 +8,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.engine.replay import suspend_resume_cancel
 from sluice.engine.runtime import deletion
@@ -24,7 +25,6 @@ from tests.unit.engine.replay.replays import (
     start_replay,
     write_records,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 
 def condition(world: World, type_: str = "Ready") -> tuple[str, str, str]:

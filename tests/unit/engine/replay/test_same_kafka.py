@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.journal.ledger import LedgerState
 from tests.unit.engine.replay.replays import put_cluster, put_topic
 from tests.unit.engine.replay.shared_kafka import KAFKA, OWN, phase, set_kafka_id
-from tests.unit.engine.world import CLUSTER, World
 
 OBJECT = {"format": "JSONSchema", "definition": '{"type": "object"}'}
 NAMED = {"clusterRef": {"name": OWN.name}}

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.replay.clusters import worker_clusters
 from sluice.engine.runtime.errors import UserError
 from sluice.journal.ledger import LedgerEntry, LedgerState
@@ -16,7 +17,6 @@ from sluice.schema.schema import Schema, Schemas
 from sluice.worker.selection.record_rules import NO_RULES, ValueRule
 from tests.unit.engine.replay.replays import JOB, add_source, find_topic_id, put_topic
 from tests.unit.engine.replay.several_topics import SHOP, add_shop
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.replay.running import _progress_every
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import World
 
 
 async def test_progress_is_written_at_most_every_two_seconds_and_at_every_look(world: World) -> None:

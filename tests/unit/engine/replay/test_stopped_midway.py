@@ -10,15 +10,15 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.lifetime import KilledError, Lifetime
 from sluice.engine.replay import cleanup, suspend_resume_cancel
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.audit import AuditLog
 from sluice.journal.ledger import Ledger, LedgerState
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.wire import transaction
-from tests.support.lifetime import KilledError, Lifetime
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

@@ -7,13 +7,13 @@ from typing import Any, Final
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.plan.offset_ranges import OffsetRanges
 from sluice.plan.replay.position.handled_offsets import HandledOffsets
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.status_messages import describe_outcome
 from tests.unit.engine.replay.loss_words import LOSS, find_losses
 from tests.unit.engine.replay.replays import add_targets
-from tests.unit.engine.world import World
 from tests.unit.plan.replay.finished_replays import plan, progress
 
 REDRIVE: Final[dict[str, Any]] = {

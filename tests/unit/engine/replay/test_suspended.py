@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.lifetime import KilledError, Lifetime
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaUnreachableError
-from tests.support.lifetime import KilledError, Lifetime
 from tests.unit.engine.replay.replays import JOB, start_replay
-from tests.unit.engine.world import World
 
 
 def conditions(world: World) -> dict[str, tuple[str, str]]:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World, until
 from sluice.engine.runtime.errors import UserError
 from tests.unit.engine.replay.replays import JOB, accept_any_spec, put_cluster
-from tests.unit.engine.world import World, until
 
 LATER = [{"novelty": "On"}, {"pace": {"tides": "Neap"}}, {"ordering": "ByMoon"}]
 

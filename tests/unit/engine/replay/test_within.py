@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from tests.unit.engine.replay.replays import add_traced_kafka, put_cluster, put_object
 from tests.unit.engine.replay.target_cluster import TARGET, cluster
-from tests.unit.engine.world import CLUSTER, World
 
 
 @pytest.fixture

@@ -6,11 +6,11 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World, refuse_writes
+from harness.simulation.obstacles import tell_creation
 from sluice.api.objects import Key
 from sluice.engine.runtime.settings import Settings
-from tests.simulation.obstacles import tell_creation
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import World, refuse_writes
 
 POD = Key("Pod", JOB.namespace, "job-0-abcde")
 FIRST = {"batch.kubernetes.io/job-completion-index": "0"}

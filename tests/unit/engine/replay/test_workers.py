@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.cli.main import app
 from sluice.manifests.workers import plan_digest_of
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import AlteredPlanError, ExitCode
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import World
 
 NAME = "job-1"
 ANOTHER = '{"everything": true}'

@@ -3,6 +3,7 @@
 import json
 from collections.abc import MutableMapping
 
+from harness.simulation.kafka import Commit
 from sluice.journal import audit, ledger
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.journal.replay_positions import _parse_position, _to_offset
@@ -10,7 +11,6 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
-from tests.simulation.kafka import Commit
 
 OPERATOR = "boss"
 """Sluice's own name in a cluster with authentication."""

@@ -2,12 +2,12 @@
 
 import itertools
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.kafka.batches import NewRecord
 from sluice.api.objects import Key
 from sluice.plan.replay.planning.waiting_groups import WAITING_GROUPS
-from tests.simulation.kafka.batches import NewRecord
 from tests.unit.engine.restore.reconciling import reconcile_often
 from tests.unit.engine.restore.restores import pass_time, read_records, run_workers
-from tests.unit.engine.world import CLUSTER
 
 GROUP = Key("ConsumerGroup", "ns", "billing")
 GROUP_SPEC = {"topics": ["orders"], "deadLetters": {"topic": "dead", "format": "Connect"}}

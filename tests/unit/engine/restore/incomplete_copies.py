@@ -1,6 +1,6 @@
 """Write an archive whose copy may lack objects, and allow a restore from that copy."""
 
-from tests.unit.engine.world import CLUSTER
+from harness.simulated_engine.world import CLUSTER
 
 
 async def write(archive, topic, commits):

@@ -9,6 +9,10 @@ from pathlib import PurePosixPath
 from types import SimpleNamespace
 from unittest.mock import Mock, patch
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER, World
+from harness.simulation.clock import VirtualLoop, use_virtual_clock
+from harness.simulation.jobs import MountedPath, MountedVolumes
+from harness.simulation.kafka.topics import print_id
 from sluice.archive.format import documents
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.cluster.reconciler import ClusterReconciler
@@ -23,12 +27,8 @@ from sluice.kafka.record_errors import ReplayError
 from sluice.worker import process
 from sluice.worker.assignment import Assignment
 from sluice.worker.restore.mounted_archive import MountedArchive
-from tests.simulation.clock import VirtualLoop, use_virtual_clock
-from tests.simulation.jobs import MountedPath, MountedVolumes
-from tests.simulation.kafka.topics import print_id
 from tests.support.restore_points import take_point
 from tests.unit.engine.archive.archives import end_pod
-from tests.unit.engine.world import ADDRESS, CLUSTER, World
 
 EXTERNAL = {"external": {"bootstrapServers": [ADDRESS]}, "allowedNamespaces": ["ns"], "probe": {"enabled": False}}
 RESTORE = {"archive": {"name": "main"}}

@@ -2,10 +2,10 @@
 
 import time
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.archive_builder import ArchiveBuilder
 from sluice.journal.replay_positions import read_positions
-from tests.support.archives import ArchiveBuilder
 from tests.unit.engine.restore.restores import RESTORE, advance, lose_everything, read_records
-from tests.unit.engine.world import CLUSTER
 
 DAY_MS = 86_400_000
 COMPACT = {"cleanup.policy": "compact"}

@@ -4,14 +4,14 @@ import time
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.bucket import make_root_key
 from sluice.archive.catalog import missing_objects
 from sluice.archive.repository import ArchiveRepository
 from sluice.plan.archive import full_copy_schedule
-from tests.simulation.bucket import make_root_key
 from tests.support.released_code import OF_OTHER_REGIONS, restore_in_release
 from tests.unit.engine.restore.restores import advance, archive_kafka, lose_everything, read_records, story
 from tests.unit.engine.standby.standbys import start_standby
-from tests.unit.engine.world import CLUSTER
 
 TABLE = [{b"stays": b"1", b"busy": b"last"}, {b"never updated": b"1"}]
 

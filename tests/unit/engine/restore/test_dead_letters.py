@@ -4,6 +4,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError, error_from_code
 from sluice.plan.archive.amendments import NewTimeline
@@ -32,7 +33,6 @@ from tests.unit.engine.restore.restores import (
     read_restore,
     story,
 )
-from tests.unit.engine.world import CLUSTER
 
 BOTH_WARNINGS = {"WaitingAgain", "CopiedBefore"}
 GROUP_AUTHORIZATION_FAILED = 30

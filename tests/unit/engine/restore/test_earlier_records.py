@@ -4,13 +4,13 @@ import re
 
 import pytest
 
+from harness.simulation.archive_builder import ArchiveBuilder
 from sluice.archive.format.chain import commit_name
 from sluice.engine.restore.earlier_records import find_earlier_records
 from sluice.plan.archive.commits import RestorePoint
 from sluice.plan.restore.earlier_records import MORE_LOSSES
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestoredTopic
 from sluice.plan.times import format_ms
-from tests.support.archives import ArchiveBuilder
 from tests.unit.engine.restore.restores import (
     RESTORE,
     advance,

@@ -2,9 +2,10 @@
 
 from unittest.mock import patch
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.kubernetes.errors import ApiError
 from sluice.journal.restore_record import RestoreRecords
 from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
-from tests.simulation.kubernetes.errors import ApiError
 from tests.unit.engine.restore.restores import (
     advance,
     archive_kafka,
@@ -13,7 +14,6 @@ from tests.unit.engine.restore.restores import (
     read_restore,
     story,
 )
-from tests.unit.engine.world import CLUSTER
 
 
 @story

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.api.objects import Key
 from sluice.archive.catalog import missing_objects
 from sluice.archive.errors import DamagedArchiveError
@@ -32,7 +33,6 @@ from tests.unit.engine.restore.restores import (
 )
 from tests.unit.engine.restore.small_restores import count_up, make_archive, read_pairs, read_values
 from tests.unit.engine.standby.standbys import FOLLOW, archive_primary, promote, start_standby
-from tests.unit.engine.world import CLUSTER
 
 ARCHIVE = Key("Archive", CLUSTER.namespace, "main")
 

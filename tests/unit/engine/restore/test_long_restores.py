@@ -5,6 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.engine.restore import worker_setup
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
@@ -38,7 +39,6 @@ from tests.unit.engine.restore.small_restores import (
     read_values,
     read_workers_positions,
 )
-from tests.unit.engine.world import CLUSTER
 
 
 async def wait_two_days(world, *, restarts=False):

@@ -1,8 +1,9 @@
 """A restore brings back the metadata of Kafka Streams, and the settings that were in effect."""
 
-from tests.simulation.kafka.groups import Commit
+from harness.archive_checks.independent_reader import IndependentReader
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.kafka.groups import Commit
 from tests.support.commit_metadata import commit_of_streams, read_metadata
-from tests.support.independent_reader import IndependentReader
 from tests.unit.engine.restore.restores import (
     advance,
     archive_kafka,
@@ -13,7 +14,6 @@ from tests.unit.engine.restore.restores import (
     story,
     write_old_points,
 )
-from tests.unit.engine.world import CLUSTER
 
 DAY = 86_400
 ROOT_KEY = bytes([1]) * 32

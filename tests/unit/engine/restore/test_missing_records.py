@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER
+from harness.simulation.bucket import make_root_key
 from sluice.api.restore import RestoreStatus
 from sluice.archive.repository import ArchiveRepository
 from sluice.journal import restore_record
@@ -11,7 +13,6 @@ from sluice.journal.restore_record import RestoreRecords
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import DamagedCopy
 from sluice.plan.archive.incomplete_archives import REPEAT_REQUESTS
-from tests.simulation.bucket import make_root_key
 from tests.unit.engine.restore.restores import (
     RESTORE,
     advance,
@@ -22,7 +23,6 @@ from tests.unit.engine.restore.restores import (
     restart_operator,
     story,
 )
-from tests.unit.engine.world import ADDRESS, CLUSTER
 
 BLOCKED = ("True", "RestoreBlocked")
 

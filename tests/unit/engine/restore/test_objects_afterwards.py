@@ -4,6 +4,8 @@ from datetime import UTC, datetime
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.kafka.batches import NewRecord
 from sluice.api.keys import REVOKE_ANNOTATION
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.amendments import NewTimeline
@@ -13,7 +15,6 @@ from sluice.plan.restore.previous_topic_ids import TopicLifetime, find_other_ids
 from sluice.plan.restore.revocation_and_hold_acls import choose_acls, find_revocations
 from sluice.plan.user.login_names import LastRevocation, last_revocation_acl, login_acl, revocation_acl
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl
-from tests.simulation.kafka.batches import NewRecord
 from tests.unit.engine.restore.reconciling import reconcile_often
 from tests.unit.engine.restore.restores import (
     EXTERNAL,
@@ -28,7 +29,6 @@ from tests.unit.engine.restore.restores import (
     story,
 )
 from tests.unit.engine.window.windows import create_copy
-from tests.unit.engine.world import CLUSTER
 
 REPLAY = {"source": {"topic": "orders"}, "target": {"topic": "copy"}}
 

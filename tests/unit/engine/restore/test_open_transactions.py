@@ -6,6 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.archive_checks.independent_reader import IndependentReader
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.format.summaries import decode_summary, encode_summary, summarize_commit
 from sluice.archive.upkeep.reencryption import remove_erased_records, replace_leaked_keys
@@ -13,7 +14,6 @@ from sluice.archive.upkeep.verify import verify_archive
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.open_transaction_delays import warn_of_held_back
 from sluice.worker.archiver.tail_copy import TailCopy
-from tests.support.independent_reader import IndependentReader
 from tests.unit.archive.samples import ROOT_KEY
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (

@@ -5,6 +5,9 @@ import json
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
+from harness.simulation.bucket import make_root_key
+from harness.simulation.kafka import NewRecord
 from sluice.api.base import REQUESTED_BY
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
@@ -14,8 +17,6 @@ from sluice.cli.replay.audit_and_report import entry_of
 from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.approval.approvers import APPROVED_BY
-from tests.simulation.bucket import make_root_key
-from tests.simulation.kafka import NewRecord
 from tests.unit.engine.archive.archives import end_pod
 from tests.unit.engine.restore.restores import (
     EXTERNAL,
@@ -33,7 +34,6 @@ from tests.unit.engine.restore.restores import (
     run_workers,
     story,
 )
-from tests.unit.engine.world import CLUSTER, KilledError
 
 
 async def open_catalog(world):

@@ -4,8 +4,9 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.kafka import NewRecord
 from sluice.worker.archiver import kafka_metadata_polling
-from tests.simulation.kafka import NewRecord
 from tests.unit.engine.restore.disk_space import find_size, leave_free
 from tests.unit.engine.restore.restores import (
     advance,
@@ -15,7 +16,6 @@ from tests.unit.engine.restore.restores import (
     read_records,
     story,
 )
-from tests.unit.engine.world import CLUSTER
 
 TIERING = {"remote.log.storage.system.enable": "true"}
 

@@ -3,11 +3,11 @@
 import asyncio
 import time
 
+from harness.simulation.filled_archive import FilledArchive, NewChunk
+from harness.simulation.slow_link import SlowLink
 from sluice.archive.reading.replay_read_grants import WantedRanges, build_grant
 from sluice.plan.archive.commits import PartitionId
 from sluice.worker.archive_chunks import ChunkLoader, PackReader
-from tests.simulation.slow_link import SlowLink
-from tests.support.filled_archive import FilledArchive, NewChunk
 from tests.unit.engine.restore.restores import make_workers, story
 from tests.unit.engine.restore.small_restores import begin_restore, make_archive, read_values
 

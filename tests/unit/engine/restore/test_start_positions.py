@@ -4,6 +4,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.plan.times import format_time
 from tests.unit.engine.restore.reconciling import reconcile_often
 from tests.unit.engine.restore.restores import (
@@ -16,7 +17,6 @@ from tests.unit.engine.restore.restores import (
     story,
 )
 from tests.unit.engine.standby.standbys import follow, promote, start_standby
-from tests.unit.engine.world import CLUSTER
 
 FIRST = ("payments", 0)
 ADDED = ("payments", 1)

@@ -5,13 +5,13 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulation.archive_builder import make_batch
 from sluice.engine.restore import worker_setup
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
 from sluice.plan.restore.unread_records import UNRESTORED_GROUPS, BoundarySearch
 from sluice.worker.restore import join_chunks_across_commits
-from tests.support.archives import make_batch
 from tests.unit.engine.restore.restores import advance, archive_kafka, lose_everything, read_unconsumed, story
 from tests.unit.engine.restore.small_restores import COMPACT, DAY_MS, begin_restore, count_up, make_archive, read_values
 from tests.unit.engine.standby.standbys import FOLLOW, follow, promote, start_standby

@@ -5,6 +5,8 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.archive_builder import ArchivedRecord
 from sluice.archive.errors import BucketRefusedError
 from sluice.archive.keys.access import ArchiveAccess
 from sluice.engine.archive.grants import withdraw_grants
@@ -17,7 +19,6 @@ from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import KeyId, PartitionId
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.restore import chunk_reader, join_chunks_across_commits
-from tests.support.archives import ArchivedRecord
 from tests.unit.engine.restore.restores import (
     advance,
     lose_everything,
@@ -47,7 +48,6 @@ from tests.unit.engine.restore.small_restores import (
     read_values,
     read_workers_positions,
 )
-from tests.unit.engine.world import CLUSTER
 
 
 @story

@@ -4,10 +4,10 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.runtime.loop import ReconcileLoop
 from tests.unit.engine.runtime.listing_faults import ListingFaults
 from tests.unit.engine.runtime.scripted_loop import ScriptedReconciler
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

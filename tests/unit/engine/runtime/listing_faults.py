@@ -1,6 +1,6 @@
 """LISTs that the API server doesn't answer, or refuses."""
 
-from tests.simulation.kubernetes import ApiError
+from harness.simulation.kubernetes import ApiError
 
 
 class ListingFaults:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 
+from harness.simulated_engine.world import until
 from sluice.api.objects import Key
 from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.reconciler import Outcome
 from tests.unit.engine.bodies import topic_key
-from tests.unit.engine.world import until
 
 Result = Outcome | Exception
 

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World, before_next_write, keep_unknown_fields
 from sluice.api.base import Condition, ConditionType
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
@@ -13,7 +14,6 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.index import IndexChange
 from sluice.kube.errors import ConflictError
 from tests.unit.engine.bodies import topic, topic_key
-from tests.unit.engine.world import NOW, World, before_next_write, keep_unknown_fields
 
 
 def conditions_of(built: list[Condition]) -> dict[str, tuple[str, str]]:

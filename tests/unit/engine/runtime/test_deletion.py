@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.user.reconciler import UserReconciler
-from tests.unit.engine.world import CLUSTER, World
 
 SCRAM = {"authentication": "SCRAM-SHA-512"}
 DELETE = {"replicas": 1, "deletionPolicy": "Delete"}

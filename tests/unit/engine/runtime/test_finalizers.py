@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World, before_next_write
 from sluice.api.objects import Key, parse
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.finalizers import (
@@ -16,7 +17,6 @@ from sluice.engine.runtime.finalizers import (
 )
 from sluice.engine.runtime.index import IndexChange
 from tests.unit.engine.bodies import topic, topic_key
-from tests.unit.engine.world import World, before_next_write
 
 OURS = "sluice.dev/topic"
 GOING = {"deletionTimestamp": "2026-11-24T00:00:00Z", "finalizers": ["other/one"]}

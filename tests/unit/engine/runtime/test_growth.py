@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 
 import sluice
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.engine.runtime import audit
 from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.engine.runtime.queue import Lane, WorkQueue
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin import requests
-from tests.unit.engine.world import CLUSTER, World
 
 
 def test_frozen_objects_are_skipped_by_the_garbage_collector():

@@ -9,6 +9,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster import reconciler as clusters
@@ -25,7 +26,6 @@ from sluice.plan.importing.inventory import (
     TopicFacts,
     inventory_name,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 PLACE = Key("ConfigMap", CLUSTER.namespace, inventory_name(CLUSTER.name))
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, spy_on, until
 from sluice.api.base import ClusterReference
 from sluice.engine.runtime.errors import ClusterNotFoundError, ClusterNotReadyError, ClusterRefusesNamespaceError
 from sluice.engine.runtime.kafka_clients import KafkaClients
@@ -19,7 +20,6 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.token_sources import AwsIam, AwsKeys
 from sluice.kafka.tokens import Token
 from sluice.kube.pki import make_authority
-from tests.unit.engine.world import CLUSTER, World, spy_on, until
 
 REF = ClusterReference(name="demo", namespace="kafka")
 POOLS = [

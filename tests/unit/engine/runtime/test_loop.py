@@ -9,16 +9,16 @@ from unittest.mock import Mock
 
 import pytest
 
+from harness.simulated_engine.world import World, in_background, refuse_writes, until
+from harness.simulation.kubernetes import ApiError
 from sluice.api.objects import Key, parse
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.loop import FAILURES_UNTIL_REPORT, ReconcileLoop, list_info_labels, refusal_retry_delay
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
-from tests.simulation.kubernetes import ApiError
 from tests.unit.engine.bodies import topic, topic_key
 from tests.unit.engine.runtime.scripted_loop import Result, drain
-from tests.unit.engine.world import World, in_background, refuse_writes, until
 
 NOW = datetime(2026, 12, 24, tzinfo=UTC)
 

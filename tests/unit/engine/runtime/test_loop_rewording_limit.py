@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.runtime.loop import REWORDINGS_AT_ONCE, ReconcileLoop, RewordingLimit
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube.errors import UnavailableError
 from tests.unit.engine.bodies import topic, topic_key
 from tests.unit.engine.runtime.scripted_loop import drain
-from tests.unit.engine.world import World
 
 NAMES = [f"a{number}" for number in range(REWORDINGS_AT_ONCE + 50)]
 

@@ -5,17 +5,17 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.archive_aging import ARCHIVE, go_on, start_archive
+from harness.simulated_engine.world import CLUSTER, NOW
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.conditions import parse_without_spec, withdraw_measurements
 from sluice.engine.runtime.errors import ChangedError
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
-from tests.unit.engine.archive.aging import ARCHIVE, go_on, start_archive
 from tests.unit.engine.group.groups import make_group_world
 from tests.unit.engine.restore.restores import story
 from tests.unit.engine.topic.retention import KEY, commit, make_retention_world, put_topic, set_classes
-from tests.unit.engine.world import CLUSTER, NOW
 
 KEPT = "KeptUntilConsumed"
 RULE = {"groups": ["billing"], "atMost": "7d"}

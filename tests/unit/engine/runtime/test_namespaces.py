@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World, until
+from harness.simulation.kubernetes import ApiServer
 from sluice.engine.runtime import watched_namespaces
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.runtime.watched_namespaces import NoNamespaceError, drop_absent_namespaces, watch_for_return
 from sluice.kube.namespaces import find_namespace_problem
-from tests.simulation.kubernetes import ApiServer
 from tests.unit.engine.bodies import namespace
 from tests.unit.engine.runtime.listing_faults import ListingFaults
-from tests.unit.engine.world import World, until
 
 SETTINGS = Settings(namespace="sluice", identity="one", watch_namespaces=("a", "b"))
 GOING = {"deletionTimestamp": "2026-11-25T00:00:00Z"}

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.runtime.second_installation import RELEASE_ANNOTATION, OtherReleases
-from tests.unit.engine.world import CLUSTER, World
 
 
 class Release:

@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World, in_background, until
+from harness.simulation.kubernetes import ApiServer
 from sluice.api.objects import Key
 from sluice.engine.runtime import resync as module
 from sluice.engine.runtime.resync import Resync
 from sluice.kube.errors import ForbiddenError
-from tests.simulation.kubernetes import ApiServer
 from tests.unit.engine.bodies import namespace, topic, topic_key
 from tests.unit.engine.runtime.listing_faults import ListingFaults
-from tests.unit.engine.world import World, in_background, until
 
 NEVER = 3600.0
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 
+from harness.simulated_engine.world import World, until
 from sluice.api.objects import Key
 from sluice.engine.runtime.reconciler import Outcome
 from tests.unit.engine.bodies import topic, topic_key
-from tests.unit.engine.world import World, until
 
 SLOTS = 4
 

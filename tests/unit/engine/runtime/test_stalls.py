@@ -4,7 +4,7 @@ from contextlib import nullcontext
 
 import pytest
 
-from tests.unit.engine.runtime.large_workloads import WORKLOADS, Workload
+from harness.simulated_engine.large_workloads import WORKLOADS, Workload
 
 
 @pytest.mark.parametrize("workload", WORKLOADS)

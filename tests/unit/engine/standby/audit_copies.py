@@ -2,6 +2,7 @@
 
 import json
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.engine.restore.finishing import finish_restore
 from sluice.engine.restore.step import RestorePass
 from sluice.journal import audit
@@ -10,7 +11,6 @@ from sluice.plan.archive.writer_full_copy_decisions import select_recorded_acls
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.restore.frozen_plan import RestorePlan
 from tests.unit.engine.standby.standby_status import show_promoted
-from tests.unit.engine.world import CLUSTER
 
 
 def make_plan(acls=()):

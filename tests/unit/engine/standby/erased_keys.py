@@ -1,9 +1,9 @@
 """A standby with the topic ``people``, from which the primary erases a key."""
 
+from harness.simulation.kafka import NewRecord
 from sluice.archive.erased_keys import erase_key
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.erasure.compaction_settings import LOWERED
-from tests.simulation.kafka import NewRecord
 from tests.unit.engine.archive.archives import open_bucket, put_pod
 from tests.unit.engine.restore.restores import (
     advance,

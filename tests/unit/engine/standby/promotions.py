@@ -2,11 +2,11 @@
 
 import json
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.plan.approval.approvers import APPROVED_BY
 from tests.unit.engine.archive.archives import put_pod
 from tests.unit.engine.restore.restores import advance, read_restore
 from tests.unit.engine.standby.standbys import close_primary, promote, read_standby, start_standby
-from tests.unit.engine.world import CLUSTER
 
 
 async def reach_closed_primary(world):

@@ -1,6 +1,6 @@
 """The status of a standby, for tests of the other kinds, which need no archive and no workers."""
 
-from tests.unit.engine.world import CLUSTER
+from harness.simulated_engine.world import CLUSTER
 
 
 def show_standby(world, key=CLUSTER, *, kafka_id="cluster", state="Following", **fields):

@@ -2,12 +2,13 @@
 
 from dataclasses import replace
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.kafka.topics import print_id
 from sluice.engine.archive.handover.observation import read_stable_groups
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.standby.handover import FinalState, HandoverStage, PrimaryReport
 from sluice.plan.standby.kept_topics import list_kept_topics
-from tests.simulation.kafka.topics import print_id
 from tests.support.restore_points import take_point
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
@@ -20,7 +21,6 @@ from tests.unit.engine.restore.restores import (
     read_restore,
     read_unconsumed,
 )
-from tests.unit.engine.world import CLUSTER
 
 FOLLOW = RESTORE | {"follow": True}
 PRIMARY = "primary:1"

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.api.standby import PromotionMode
 from sluice.archive.errors import BucketUnreachableError, NameTakenError
 from sluice.archive.format.handovers import handover_name
@@ -38,7 +39,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER
 
 FOLLOWING = ("True", "Following")
 BLOCKED = ("False", "RestoreBlocked")

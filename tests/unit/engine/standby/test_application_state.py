@@ -6,6 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.worker.archiver import tail_copy
 from tests.unit.engine.restore.restores import (
@@ -43,7 +44,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER, KilledError
 
 REPARTITION = "counter-keys-repartition"
 

@@ -4,11 +4,12 @@ import json
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.kafka.groups import Commit
 from sluice.journal.restore_record import RestoreRecords, encode_record
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.restore.application_steps import list_application_steps
 from sluice.plan.standby.handover import PrimaryReport
-from tests.simulation.kafka.groups import Commit
 from tests.support.commit_metadata import commit_of_streams
 from tests.unit.engine.restore.restores import advance, archive_kafka, lose_everything, story
 from tests.unit.engine.standby.standbys import (
@@ -19,7 +20,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER
 
 
 def add_changelog(kafka):

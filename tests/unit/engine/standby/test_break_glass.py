@@ -5,6 +5,7 @@ from contextlib import suppress
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
 from sluice.api.base import REQUESTED_BY
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.journal.standby_record import StandbyRecords
@@ -21,7 +22,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER, KilledError
 
 
 async def request_slow_promotion(world, mode="Failover", **fields):

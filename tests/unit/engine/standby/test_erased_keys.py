@@ -5,6 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
 from sluice.archive.format.handovers import HandoverChains
 from sluice.engine.standby import key_removal
 from sluice.plan.archive.amendments import NewTimeline
@@ -40,7 +41,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER, KilledError
 
 FAILOVER_WAITS = (
     f'{WAITS}. To fail over without waiting for that topic, add "topics/people" to spec.restoreFrom.allowMissing. A'

@@ -4,17 +4,17 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.archive_aging import ARCHIVE, go_on, read_values, start_archive
+from harness.simulated_engine.world import CLUSTER
 from sluice.api.standby import PromotionMode
 from sluice.archive.format.handovers import handover_name
 from sluice.engine.erasure.archives import ErasureArchives
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.standby.handover import HandoverStage, PromotionRequest
-from tests.unit.engine.archive.aging import ARCHIVE, go_on, read_values, start_archive
 from tests.unit.engine.archive.erasures import erase, make_world
 from tests.unit.engine.archive.expiry import put_limited_topic
 from tests.unit.engine.erasure.erasures import TOPIC, list_certificates, put_erasure, read_phase, run_to_end
 from tests.unit.engine.standby.standby_status import show_standby
-from tests.unit.engine.world import CLUSTER
 
 WEST = "MessagingCluster ns/west (Kafka cluster west)"
 

@@ -6,6 +6,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
+from harness.simulation.kubernetes.errors import ApiError
 from sluice.api.standby import PromotionMode
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
@@ -13,7 +15,6 @@ from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.record import ApprovedPromotion
 from sluice.plan.standby.tail import watch_tail
-from tests.simulation.kubernetes.errors import ApiError
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
     advance,
@@ -44,7 +45,6 @@ from tests.unit.engine.standby.standbys import (
     read_handover,
     read_standby,
 )
-from tests.unit.engine.world import CLUSTER, KilledError
 
 
 def check_result(world):

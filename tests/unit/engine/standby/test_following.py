@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
 from sluice.engine.standby.workers import build_standby_assignment
 from sluice.journal import audit, internal_topic
 from sluice.manifests.names import OFFSET_MAP_TOPIC
@@ -39,7 +40,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER, KilledError
 
 
 @pytest.mark.parametrize("workers", [1, 4])

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.hold import reconciler
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.restore.frozen_plan import RestoredTopic
 from tests.unit.engine.hold.holds import OWN, RULES, make_hold_world, policy, put_hold, release
 from tests.unit.engine.standby.audit_copies import copy_point, promote
 from tests.unit.engine.standby.standby_status import show_standby
-from tests.unit.engine.world import CLUSTER, World
 
 pytestmark = pytest.mark.parametrize("is_external", [False, True])
 

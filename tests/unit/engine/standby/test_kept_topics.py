@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.archive.erased_keys import erase_key
 from sluice.journal import ledger
 from sluice.plan.archive.commits import PartitionId
@@ -27,7 +28,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER
 
 
 async def archive_without_orders(world):

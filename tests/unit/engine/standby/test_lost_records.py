@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.format.chain import FAN_OUT, commit_name, summary_name
 from sluice.archive.format.summaries import cover_commits
@@ -43,7 +44,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER
 
 PAYMENTS = [b"payment 0", b"payment 1", b"payment 2", b"payment 3"]
 WAYS_OUT = "To accept the primary's loss instead, delete the topic on the standby"

@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError, edit_replies
 from sluice.api.base import REQUESTED_BY
 from sluice.api.restore import RestoreStatus
 from sluice.archive.erased_keys import erase_key
@@ -55,7 +56,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER, KilledError, edit_replies
 
 
 def request_open_now(world, mode="Failover"):

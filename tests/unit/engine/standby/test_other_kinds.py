@@ -7,6 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, until
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
 from sluice.engine.replay.reconciler import ReplayJobReconciler
@@ -22,7 +23,6 @@ from tests.unit.engine.restore.restores import advance, pass_time, story
 from tests.unit.engine.standby.standby_status import show_promoted, show_standby
 from tests.unit.engine.standby.standbys import check_copy, follow, promote, start_standby
 from tests.unit.engine.user.users import ACLS, SCRAM, list_acl_names, read_secret
-from tests.unit.engine.world import CLUSTER, World, until
 
 SPECS = {
     "Topic": {"partitions": 3},

@@ -4,10 +4,11 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
+from harness.simulation.kafka import NewRecord
+from harness.simulation.kafka.groups import Commit
+from harness.simulation.kafka.settings import STRING, TOPIC_SETTINGS, Setting
 from sluice.plan.standby.handover import PrimaryReport
-from tests.simulation.kafka import NewRecord
-from tests.simulation.kafka.groups import Commit
-from tests.simulation.kafka.settings import STRING, TOPIC_SETTINGS, Setting
 from tests.support.commit_metadata import commit_of_streams, read_metadata
 from tests.unit.engine.restore.restores import advance, pass_time, read_records, story, write_old_points
 from tests.unit.engine.standby.standbys import (
@@ -19,7 +20,6 @@ from tests.unit.engine.standby.standbys import (
     promote,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER
 
 DAY = 86_400
 YEAR_MS = str(365 * DAY * 1000)

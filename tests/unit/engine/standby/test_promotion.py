@@ -5,6 +5,7 @@ from contextlib import suppress
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
 from sluice.api.base import REQUESTED_BY
 from sluice.archive.format.chain import commit_name
 from sluice.manifests.names import OFFSET_MAP_TOPIC
@@ -35,7 +36,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER, KilledError
 
 
 @story

@@ -5,6 +5,7 @@ import hmac
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, SLUICE
 from sluice.archive.format.chain import amendment_name
 from sluice.journal import audit
 from sluice.kafka.admin.groups import OFFSETS_TOPIC
@@ -24,7 +25,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER, SLUICE
 
 
 async def read_blockers(world, kind="failoverBlockers"):

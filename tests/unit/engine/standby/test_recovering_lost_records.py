@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId
 from sluice.plan.archive.health import describe_gaps
 from tests.unit.engine.restore.restores import (
@@ -19,7 +20,6 @@ from tests.unit.engine.restore.restores import (
     story,
 )
 from tests.unit.engine.standby.standbys import follow, start_standby
-from tests.unit.engine.world import ADDRESS, CLUSTER
 
 GUIDE = Path(__file__).parents[4] / "docs/guides/unclean-election.md"
 

@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError
 from sluice.api.objects import Key
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.format.handovers import HandoverChains
@@ -40,7 +41,6 @@ from tests.unit.engine.standby.erased_keys import (
     start_pods,
 )
 from tests.unit.engine.standby.standbys import archive_primary, change_restore_from, promote, read_standby
-from tests.unit.engine.world import CLUSTER, KilledError
 
 EVERYBODY = [(b"ann", b"secret"), (b"bob", b"kept")]
 

@@ -5,6 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.engine.standby import residency as residency_step
 from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.archive.commits import PartitionId
@@ -22,7 +23,6 @@ from tests.unit.engine.standby.standbys import (
     read_standby,
     start_standby,
 )
-from tests.unit.engine.world import CLUSTER
 
 EUROPEAN = {"ledger": ("eu-north-1", "eu-west-1")}
 

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import KilledError
 from sluice.api.reasons import Reason
 from sluice.engine.restore.revocations import AuditedRevocations, follow_revocations
 from sluice.engine.runtime.audit import AuditService
@@ -26,7 +27,6 @@ from tests.unit.engine.user.users import (
     reconcile_user,
     set_password,
 )
-from tests.unit.engine.world import KilledError
 
 from_any_primary = pytest.mark.parametrize("origin", WITH_KEYS)
 

@@ -4,12 +4,12 @@ from datetime import UTC, datetime
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.standby import PreviousPrimary, StandbyStatus
 from sluice.engine.standby.metrics import measure_standby, measure_stored_standby
 from tests.unit.engine.restore.restores import restart_operator, story
 from tests.unit.engine.standby.standby_status import show_promoted
 from tests.unit.engine.standby.standbys import read_standby, start_standby
-from tests.unit.engine.world import CLUSTER, World
 
 NOON = datetime(2026, 1, 1, 12, tzinfo=UTC)
 

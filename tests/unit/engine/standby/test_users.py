@@ -4,6 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.api.reasons import Reason
 from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.user_pool import UserPool
@@ -21,7 +22,6 @@ from tests.unit.engine.user.users import (
     read_secret,
     reconcile_user,
 )
-from tests.unit.engine.world import CLUSTER
 
 
 def list_granted(world):

@@ -9,10 +9,10 @@ from functools import reduce
 
 from kafka.partitioner.default import murmur2
 
+from harness.simulated_engine.world import World
+from harness.simulation.kafka import NewRecord
 from sluice.api.objects import Key
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.simulation.kafka import NewRecord
-from tests.unit.engine.world import World
 
 KEY = Key("Topic", "ns", "orders")
 SAFE = {"replicas": 3, "config": {"min.insync.replicas": "2"}}

@@ -5,12 +5,12 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Any, Final
 
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.kafka import NO_TIMESTAMP, NewRecord
 from sluice.api.objects import Key
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.kafka_types import TopicPartition
-from tests.simulation.kafka import NO_TIMESTAMP, NewRecord
-from tests.unit.engine.world import CLUSTER, World
 
 DAY: Final = 86_400_000
 PLACE: Final = TopicPartition("orders", 0)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 
+from harness.simulated_engine.world import World
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.topic.requesters import CONFIRMED_BY
-from tests.unit.engine.world import World
 
 
 async def with_written_topic():

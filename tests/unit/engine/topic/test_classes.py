@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.unit.engine.world import CLUSTER, World
 
 DAY = 86_400_000
 PAYMENTS = {"name": "payments", "keep": "400d", "atLeast": "365d"}

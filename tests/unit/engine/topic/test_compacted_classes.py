@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.plan.topic.record_lifetime import MIN_LAG, DeletionDelays, record_lifetime
 from tests.unit.engine.topic.retention import (
     DAY,
@@ -16,7 +17,6 @@ from tests.unit.engine.topic.retention import (
     set_classes,
     write_records,
 )
-from tests.unit.engine.world import World
 
 POLICY = "cleanup.policy"
 PAYMENTS = {"name": "payments", "keep": "400d", "atLeast": "365d"}

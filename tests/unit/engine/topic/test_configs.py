@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaRefusedError
-from tests.unit.engine.world import World
 
 SPEC: dict[str, Any] = {"replicas": 1}
 

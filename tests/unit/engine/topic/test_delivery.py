@@ -4,16 +4,16 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World, edit_replies
+from harness.simulation.kafka import NewRecord
+from harness.simulation.kafka.errors import CODES
 from sluice.api.objects import Key
 from sluice.engine.erasure.search_and_tombstones import ErasureReader
 from sluice.engine.erasure.shared_key_searches import ErasureProgress, OtherErasures
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.doctor.object_advice import diagnose_object
-from tests.simulation.kafka import NewRecord
-from tests.simulation.kafka.errors import CODES
 from tests.unit.engine.topic.keyed_logs import HASHES, KEY, SAFE, make_topic_world, sample_again, write_keys
-from tests.unit.engine.world import World, edit_replies
 
 
 async def test_a_topic_without_the_fields_is_neither_read_nor_watched():

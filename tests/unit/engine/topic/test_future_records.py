@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, with_broken_maximum_retentions
 from tests.unit.engine.topic.retention import (
@@ -17,7 +18,6 @@ from tests.unit.engine.topic.retention import (
     set_classes,
     write_records,
 )
-from tests.unit.engine.world import World
 
 TYPE = "CeilingKept"
 

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.kafka import NewRecord
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.simulation.kafka import NewRecord
-from tests.unit.engine.world import CLUSTER, World
 
 POLICY = "cleanup.policy"
 

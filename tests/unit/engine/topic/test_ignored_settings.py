@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER, World
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.restore.targets import create_targets
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.unit.engine.world import ADDRESS, CLUSTER, World
 
 POOL = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
 MONTH, TEN_DAYS = "2592000000", "864000000"

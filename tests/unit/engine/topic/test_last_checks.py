@@ -8,6 +8,7 @@ from functools import partial
 
 import pytest
 
+from harness.simulated_engine.world import World
 from tests.unit.engine.last_checks import DestructiveAct, list_unnoticed, reconcile_once
 from tests.unit.engine.topic.retention import (
     DAY,
@@ -21,7 +22,6 @@ from tests.unit.engine.topic.retention import (
     set_classes,
     write_records,
 )
-from tests.unit.engine.world import World
 
 PARTITIONS = 3
 UNTIL_BILLED = {"groups": ["billing"], "atMost": "7d"}

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.engine.runtime.broker_volumes import find_broker_volumes
 from sluice.engine.runtime.measurements import clear_measured_fields
@@ -18,7 +19,6 @@ from sluice.plan.topic.leftover_data import find_leftover_data
 from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, with_broken_maximum_retentions
 from tests.unit.engine.cluster.clusters import POOL
 from tests.unit.engine.topic.retention import KEY, make_retention_world, put_topic, reconcile_later, set_classes
-from tests.unit.engine.world import CLUSTER
 
 TYPE = "CeilingKept"
 RETIRED = {"broker": 3, "claim": "data-demo-n-3", "persistentVolume": "pv-3", "state": "Retired"}

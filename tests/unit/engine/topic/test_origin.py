@@ -8,14 +8,22 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import (
+    KilledError,
+    World,
+    before_next_write,
+    die,
+    edit_replies,
+    lose_connection,
+    once_at,
+)
+from harness.simulation.kafka.errors import CODES
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError, UserError
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.topic.adoption import CREATING
-from tests.simulation.kafka.errors import CODES
-from tests.unit.engine.world import KilledError, World, before_next_write, die, edit_replies, lose_connection, once_at
 
 DELETE: dict[str, Any] = {"replicas": 1, "deletionPolicy": "Delete"}
 

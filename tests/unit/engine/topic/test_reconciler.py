@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World, pause, refuse_writes, spy_on
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -14,7 +15,6 @@ from sluice.engine.topic import drift_scan
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.errors import InvalidError
-from tests.unit.engine.world import World, pause, refuse_writes, spy_on
 
 ONE: dict[str, Any] = {"replicas": 1}
 

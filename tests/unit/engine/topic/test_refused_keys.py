@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from harness.simulated_engine.world import World
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.unit.engine.world import World
 
 
 async def test_a_second_refusal_writes_nothing_and_the_key_is_remembered_once_it_is_accepted():

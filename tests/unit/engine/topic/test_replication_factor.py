@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError, World, hide_disk_sizes, pause
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.dynamic_config import apply_dynamic_config
@@ -26,7 +27,6 @@ from sluice.plan.cluster.restarts.restart_gate import NodesUpToDate
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.move_limits import LARGE_PER_BROKER, MOST_AT_ONCE
-from tests.unit.engine.world import CLUSTER, KilledError, World, hide_disk_sizes, pause
 
 RATE = 1_000_000
 LARGE = 60 * RATE

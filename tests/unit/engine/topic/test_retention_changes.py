@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.retention import Retention
 from sluice.plan.topic.retention_classes import describe_longer_retention
 from sluice.plan.topic.shorter_retention_effect import change_rows
@@ -27,7 +28,6 @@ from tests.unit.engine.topic.retention import (
     write_records,
     write_undated,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 LOWERED = STANDARD | {"keep": "3d"}
 CONFIRMATION = {"allowShorterKeep": "3d"}

@@ -14,12 +14,12 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
+from harness.servers.schema_registry import open_registry
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.schema.schema import compile_schema
 from sluice.schema.schema_text_and_versions import SchemaText
-from tests.support.schema_registry import open_registry
-from tests.unit.engine.world import CLUSTER, World
 from tests.unit.schema.orders import ACCEPTED, ID, MONEY, NOTE, PRICE, make_money, make_order
 
 V1, V2, V3 = make_order(ID), make_order(ID, NOTE), make_order(ID, NOTE, {**NOTE, "name": "coupon"})

@@ -10,6 +10,8 @@ from datetime import timedelta
 
 import pytest
 
+from harness.servers.schema_registry import StandInRegistry
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic import schemas
@@ -18,9 +20,7 @@ from sluice.handlers.schemas import admit_schema
 from sluice.kafka.schema_registry import RegistryDownError
 from sluice.plan.doctor.object_advice import diagnose_object
 from sluice.plan.schema import compatibility
-from tests.support.schema_registry import StandInRegistry
 from tests.unit.engine.topic.keyed_logs import wait_for_passes, write_keys
-from tests.unit.engine.world import CLUSTER, World
 from tests.unit.schema.orders import ACCEPTED, ID, MONEY, NOTE, PRICE, make_money, make_order
 
 V1, V2 = make_order(ID), make_order(ID, NOTE)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.base import ConditionType
 from sluice.api.objects import Key, Topic
 from sluice.api.reasons import Reason
@@ -14,7 +15,6 @@ from sluice.engine.topic import reconciler
 from sluice.engine.topic.status import WATCH_SECONDS
 from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.errors import KafkaUnreachableError
-from tests.unit.engine.world import World
 
 
 class ScriptedCheck(ReportingStep[Topic, TopicScan]):

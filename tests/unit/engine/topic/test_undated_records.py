@@ -2,8 +2,8 @@
 
 import pytest
 
+from harness.simulation.kafka import NO_TIMESTAMP, NewRecord
 from sluice.kafka import offset_at_time
-from tests.simulation.kafka import NO_TIMESTAMP, NewRecord
 from tests.unit.engine.topic.retention import (
     KEY,
     commit,

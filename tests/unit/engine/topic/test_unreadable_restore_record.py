@@ -2,10 +2,10 @@
 
 from unittest.mock import patch
 
+from harness.simulated_engine.world import World
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaUnreachableError
-from tests.unit.engine.world import World
 
 
 async def test_other_topics_are_applied_while_the_record_can_not_be_read():

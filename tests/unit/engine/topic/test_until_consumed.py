@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from harness.simulated_engine.world import KilledError, World, die, hide_disk_sizes, once_at, spy_on
 from sluice.api.retention import UntilConsumedBy
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
@@ -32,7 +33,6 @@ from tests.unit.engine.topic.retention import (
     set_classes,
     write_records,
 )
-from tests.unit.engine.world import KilledError, World, die, hide_disk_sizes, once_at, spy_on
 
 TYPE = "KeptUntilConsumed"
 RULE = {"groups": ["billing"], "atMost": "7d", "whileDiskBelow": "80%"}

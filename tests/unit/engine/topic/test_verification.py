@@ -8,13 +8,14 @@ from datetime import timedelta
 import numpy as np
 import pytest
 
+from harness.simulated_engine.world import once_at
+from harness.simulation.archive_builder import ArchiveBuilder, ArchivedRecord
+from harness.simulation.kafka import NewRecord
 from sluice.cli import topic_verify
 from sluice.engine.runtime.errors import NotLeaderError
 from sluice.engine.topic import full_scan, reconciler, record_batch_statistics
 from sluice.engine.topic.record_batch_statistics import KeyPlaces
 from sluice.plan.topic.full_scan import LogCounts, find_retained_ids
-from tests.simulation.kafka import NewRecord
-from tests.support.archives import ArchiveBuilder, ArchivedRecord
 from tests.unit.engine.topic.keyed_logs import (
     HASHES,
     KEY,
@@ -25,7 +26,6 @@ from tests.unit.engine.topic.keyed_logs import (
     wait_for_passes,
     write_keys,
 )
-from tests.unit.engine.world import once_at
 
 SCHEMA = {"format": "Avro", "framing": "Confluent", "definition": '"int"', "schemaId": 3, "versions": []}
 GUID = "0f8fad5b-d9cb-469f-a165-70867728950e"

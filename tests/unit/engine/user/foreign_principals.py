@@ -5,12 +5,12 @@ from __future__ import annotations
 import base64
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.plan.kafka_types import AclBinding
 from tests.unit.engine.user.users import set_password
-from tests.unit.engine.world import World
 
 SCRAM = "SCRAM-SHA-512"
 ALICE = AclBinding("Topic", "orders", "Literal", "User:alice", "*", "Read", "Allow")

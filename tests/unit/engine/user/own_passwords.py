@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from tests.unit.engine.user.users import (
     lets_in,
     make_external_world,
@@ -11,7 +12,6 @@ from tests.unit.engine.user.users import (
     put_external_cluster,
     put_own_cluster,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 SOURCE = {"passwordSecretRef": {"name": "vault", "key": "password"}}
 WITH_KEYS = ["own", "external"]

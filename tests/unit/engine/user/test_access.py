@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError, World, delay_acls
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.user import broker_propagation_check
@@ -41,7 +42,6 @@ from tests.unit.engine.user.users import (
     reconcile_user,
     set_password,
 )
-from tests.unit.engine.world import CLUSTER, KilledError, World, delay_acls
 
 EVERYTHING = {"acls": [{"resource": "Topic", "name": "*", "operations": ["All"]}]}
 

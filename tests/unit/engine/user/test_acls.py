@@ -6,11 +6,11 @@ from itertools import count
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.user.acls_and_quotas import apply_acl_changes
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.acl_and_quota_changes import acl_changes
-from tests.unit.engine.world import World
 
 
 def acl(operation: str, name: str = "orders", pattern: str = "Literal", permission: str = "Allow") -> AclBinding:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, lose_connection, once_at
 from sluice.engine.user.reconciler import UserReconciler
 from tests.unit.engine.user.foreign_principals import (
     ALICE,
@@ -15,7 +16,6 @@ from tests.unit.engine.user.foreign_principals import (
     password,
 )
 from tests.unit.engine.user.users import lead_elsewhere
-from tests.unit.engine.world import CLUSTER, World, lose_connection, once_at
 
 
 @pytest.fixture

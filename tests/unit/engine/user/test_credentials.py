@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.user.secret import cache_cluster_secrets, trusted_ca
-from tests.unit.engine.world import CLUSTER, World
 
 
 async def test_the_secret_that_all_users_of_a_cluster_need_is_read_once_for_them_and_anew_the_next_time() -> None:

@@ -2,12 +2,12 @@
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, edit_replies
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.user import broker_propagation_check
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.kafka.admin import acls_scram_quotas
 from tests.unit.engine.window.windows import make_window_world, open_window, settle_all
-from tests.unit.engine.world import CLUSTER, World, edit_replies
 
 READS = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
 LATE = 2

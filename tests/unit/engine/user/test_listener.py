@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.user.reconciler import UserReconciler
-from tests.unit.engine.world import CLUSTER, World
 
 POOL = {"name": "a", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}
 INSIDE = {"name": "inside", "port": 9094, "authentication": "SCRAM-SHA-512"}

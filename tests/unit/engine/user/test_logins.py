@@ -13,6 +13,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from harness.simulated_engine.world import KilledError, World
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.manifests.metadata import encode_secret_data
@@ -35,7 +36,6 @@ from tests.unit.engine.user.users import (
     read_secret,
     reconcile_user,
 )
-from tests.unit.engine.world import KilledError, World
 
 both_ways = pytest.mark.parametrize("way", ["TLS", SCRAM])
 

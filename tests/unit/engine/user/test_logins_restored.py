@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.runtime.errors import WaitingError
 from sluice.manifests import labels
 from tests.unit.engine.user.users import (
@@ -18,7 +19,6 @@ from tests.unit.engine.user.users import (
     put_own_cluster,
     reconcile_user,
 )
-from tests.unit.engine.world import World
 
 both_ways = pytest.mark.parametrize("way", ["TLS", SCRAM])
 

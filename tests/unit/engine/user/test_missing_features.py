@@ -2,11 +2,11 @@
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.engine.user.revocation import REVOKED
 from sluice.kafka.errors import KafkaRefusedError
 from tests.unit.engine.user.users import find_mechanisms, set_password
-from tests.unit.engine.world import CLUSTER, World
 
 READS = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
 ACLS_ONLY = {"authentication": "External", "acls": READS}

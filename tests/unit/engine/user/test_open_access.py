@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World
 from sluice.api.objects import Key
 from sluice.engine.user.acl_lockout import OpenAccess
 from sluice.engine.user.reconciler import UserReconciler
@@ -14,7 +15,6 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.acl_lockout import ExistingAcls
 from tests.unit.engine.user.users import set_password
-from tests.unit.engine.world import NOW, World
 
 CLUSTER = Key("MessagingCluster", "kafka", "demo")
 USER = "sluice-replay-0123456789ab"

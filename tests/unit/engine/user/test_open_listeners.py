@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError, World
 from sluice.api.objects import Key
 from sluice.cli.user_rotate_and_revoke import explain_refused_request
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -20,7 +21,6 @@ from sluice.plan.hold.deny_acls import topic_deny_acls
 from sluice.plan.times import format_time
 from sluice.plan.user.listener_marks import ListenerMark
 from tests.unit.engine.user.users import SCRAM, lets_in, make_login_world, put_external_cluster, put_own_cluster
-from tests.unit.engine.world import CLUSTER, KilledError, World
 
 LEGACY = Key("User", "kafka", "legacy")
 MARK = ListenerMark("plain", "legacy").acl

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import ADDRESS, CLUSTER, World, keep_unknown_fields, until
 from sluice.api.objects import Key, parse
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
@@ -27,7 +28,6 @@ from tests.unit.engine.user.foreign_principals import (
     secret_of,
 )
 from tests.unit.engine.user.users import find_mechanisms, lead_elsewhere, set_password
-from tests.unit.engine.world import ADDRESS, CLUSTER, World, keep_unknown_fields, until
 
 FIRST_RELEASE = "2026-01-05T00:00:00Z"
 """When the first release found a User ready."""

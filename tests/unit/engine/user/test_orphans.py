@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import parse
 from sluice.engine.user.orphaned_principals import OrphanedAccess
 from sluice.engine.user.secret import DELETED_USER
@@ -23,7 +24,6 @@ from tests.unit.engine.user.users import (
     read_secret,
     reconcile_user,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 
 @pytest.fixture

@@ -8,10 +8,11 @@ import json
 
 import pytest
 
+from harness.simulated_engine.world import KilledError, World
+from harness.simulation.kubernetes.values import omit
 from sluice.api.objects import Key
 from sluice.manifests.client_config import ClientAccess, java_properties
 from sluice.plan.user.user_provided_password import find_password_flaw
-from tests.simulation.kubernetes.values import omit
 from tests.unit.engine.user.own_passwords import (
     SOURCE,
     WITH_KEYS,
@@ -37,7 +38,6 @@ from tests.unit.engine.user.users import (
     reconcile_user,
     set_password,
 )
-from tests.unit.engine.world import KilledError, World
 
 
 async def bring(where: str) -> World:

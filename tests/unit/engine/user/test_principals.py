@@ -7,6 +7,7 @@ from contextlib import suppress
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, KilledError, World, delay_acls
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
 from sluice.cli.user_rotate_and_revoke import explain_refused_request
@@ -39,7 +40,6 @@ from tests.unit.engine.user.users import (
     reconcile_user,
     set_password,
 )
-from tests.unit.engine.world import CLUSTER, KilledError, World, delay_acls
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, delay_acls
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -15,7 +16,6 @@ from sluice.engine.user.reconciler import UserReconciler
 from sluice.plan.kafka_types import AclBinding
 from tests.unit.engine.user.user_objects import SCRAM, conflict, password, user
 from tests.unit.engine.user.users import find_mechanisms, set_password
-from tests.unit.engine.world import CLUSTER, World, delay_acls
 
 
 def acl(name: str, operation: str = "Read") -> AclBinding:

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from sluice.cli.user_rotate_and_revoke import request_new_keys
 from sluice.engine.cluster.keys.client_trust import find_users_lacking_ca
@@ -14,7 +15,6 @@ from sluice.engine.runtime.renames import follow_rename
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.plan.times import format_time
 from tests.unit.engine.user.user_objects import conflict, password, user
-from tests.unit.engine.world import CLUSTER, World
 
 
 @pytest.fixture

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, refuse_writes
 from sluice.api.objects import Key
 from sluice.kube.pki import make_authority
 from sluice.manifests.metadata import encode_secret_data
@@ -25,7 +26,6 @@ from tests.unit.engine.user.users import (
     read_secret,
     reconcile_user,
 )
-from tests.unit.engine.world import CLUSTER, World, refuse_writes
 
 NAMES = ["a", "b"]
 LISTED = [f"Deployment/{name}" for name in NAMES]

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, pkcs12
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import parse
 from sluice.kube.pki import key_pem_of, make_authority
 from sluice.manifests.metadata import encode_secret_data
@@ -27,7 +28,6 @@ from tests.unit.engine.user.users import (
     put_user,
     reconcile_user,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 OLD_CA = {"clientsCa": {"secretName": "my-cluster-clients-ca"}}
 OLD_CERTIFICATE = {"username": "billing"}

@@ -4,6 +4,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import keep_unknown_fields
 from sluice.engine.runtime.errors import UserError
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.times import format_time
@@ -18,7 +19,6 @@ from tests.unit.engine.user.users import (
     put_user,
     reconcile_user,
 )
-from tests.unit.engine.world import keep_unknown_fields
 
 
 async def lose_secret_to_another_owner(world):

@@ -2,10 +2,10 @@
 
 from datetime import timedelta
 
+from harness.simulated_engine.world import NOW, World
 from sluice.api.keys import UnusedPeriod
 from sluice.api.objects import Key
 from sluice.engine.user.unused_periods import UnusedPeriods
-from tests.unit.engine.world import NOW, World
 
 USER = Key("User", "shop", "billing")
 

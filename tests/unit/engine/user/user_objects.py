@@ -5,10 +5,10 @@ from __future__ import annotations
 import base64
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
-from tests.unit.engine.world import World
 
 SCRAM = "SCRAM-SHA-512"
 

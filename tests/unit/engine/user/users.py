@@ -8,13 +8,13 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
 
+from harness.simulated_engine.world import CLUSTER, KilledError, World
+from harness.simulation.kafka import Acl
+from harness.simulation.kubernetes.values import omit
 from sluice.api.objects import Key
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.kube.pki import make_authority
 from sluice.manifests.metadata import decode_secret
-from tests.simulation.kafka import Acl
-from tests.simulation.kubernetes.values import omit
-from tests.unit.engine.world import CLUSTER, KilledError, World
 
 SCRAM = "SCRAM-SHA-512"
 START = datetime(2026, 3, 2, 12, tzinfo=UTC)  # a Monday

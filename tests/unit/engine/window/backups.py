@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.engine.runtime.index import Index
 from tests.unit.engine.window.windows import DAY, create_copy, restart_and_relist
-from tests.unit.engine.world import World
 
 WEEK = {"retention.ms": str(7 * DAY)}
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
 from tests.unit.engine.window.windows import make_window_world
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.plan.hold.release import RELEASED_BY
-from tests.unit.engine.world import World
 
 
 def hold(world: World) -> Key:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.window.write_block_and_settings import deny_write_acl
@@ -18,7 +19,6 @@ from tests.unit.engine.window.windows import (
     restore_topic,
     settle_all,
 )
-from tests.unit.engine.world import World
 
 STOP = deny_write_acl("orders")
 CLIENT = AclBinding("Topic", "orders", "Literal", "User:shop", "*", "Read", "Allow")

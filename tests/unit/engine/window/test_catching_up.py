@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.topic.record_lifetime import DeletionDelays
@@ -26,7 +27,6 @@ from tests.unit.engine.window.windows import (
     set_classes,
     settle_all,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 
 async def test_records_that_a_hold_had_kept_come_back_with_the_topic(world: World) -> None:

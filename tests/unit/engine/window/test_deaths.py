@@ -7,6 +7,7 @@ from itertools import count
 
 import pytest
 
+from harness.simulated_engine.world import KilledError, World
 from sluice.plan.window.write_block_and_settings import deny_write_acl
 from tests.unit.engine.window.windows import (
     ORDERS,
@@ -21,7 +22,6 @@ from tests.unit.engine.window.windows import (
     restore_topic,
     settle_all,
 )
-from tests.unit.engine.world import KilledError, World
 
 Run = Callable[[float], Awaitable[None]]
 Story = Callable[[World, Run], Awaitable[None]]

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.kafka import Commit
 from sluice.api.objects import Key
 from sluice.engine.group.deletion import DeletionStep
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.steps import DepartureReason
-from tests.simulation.kafka import Commit
 from tests.support.commit_metadata import read_metadata
 from tests.unit.engine.window.windows import (
     ORDERS,
@@ -21,7 +22,6 @@ from tests.unit.engine.window.windows import (
     restore_topic,
     settle_all,
 )
-from tests.unit.engine.world import World
 
 
 async def delete_group(world: World) -> None:

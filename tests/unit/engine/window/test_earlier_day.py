@@ -6,6 +6,7 @@ import json
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.deleted_topic import BEFORE_WINDOW
 from sluice.api.objects import Key
 from sluice.engine.runtime.holds import own_settings_in
@@ -27,7 +28,6 @@ from tests.unit.engine.window.windows import (
     restore_topic,
     settle_all,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 COMPACT = {"cleanup.policy": "compact"}
 UNKNOWN = "has a hold's ACL in Kafka (Deny Delete for User:*), although no RetentionHold lists the topic"

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from tests.unit.engine.last_checks import DestructiveAct, change_after_each_request, list_unnoticed, reconcile_once
 from tests.unit.engine.window.holds import hold
@@ -17,7 +18,6 @@ from tests.unit.engine.window.windows import (
     restore_topic,
     settle_all,
 )
-from tests.unit.engine.world import World
 
 
 def find_window(world: World) -> Key:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
@@ -22,7 +23,6 @@ from tests.unit.engine.window.windows import (
     set_classes,
     settle_all,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 WEEK = {"retention.ms": str(7 * DAY)}
 

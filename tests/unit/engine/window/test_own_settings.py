@@ -7,12 +7,13 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, edit_replies
+from harness.simulation.kafka.errors import CODES
 from sluice.api.objects import Key
 from sluice.engine.cluster.dynamic_config import apply_dynamic_config
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.window.write_block_and_settings import KEYS
-from tests.simulation.kafka.errors import CODES
 from tests.unit.engine.window.holds import hold, release
 from tests.unit.engine.window.windows import (
     DAY,
@@ -28,7 +29,6 @@ from tests.unit.engine.window.windows import (
     restore_topic,
     settle_all,
 )
-from tests.unit.engine.world import CLUSTER, World, edit_replies
 
 POLICY, TIME = "cleanup.policy", "retention.ms"
 WEEK = str(7 * DAY)

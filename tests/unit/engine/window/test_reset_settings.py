@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.simulated_engine.world import KilledError, edit_replies
 from tests.unit.engine.window.backups import back_up
 from tests.unit.engine.window.holds import hold
 from tests.unit.engine.window.windows import open_window, read_config, restart_and_relist, restore_topic, settle_all
-from tests.unit.engine.world import KilledError, edit_replies
 
 MAY_BE_LOST = "records may be lost"
 

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
 from sluice.api.objects import Key
 from sluice.engine.runtime import deletion
@@ -29,7 +30,6 @@ from tests.unit.engine.window.windows import (
     set_classes,
     settle_all,
 )
-from tests.unit.engine.world import CLUSTER, World
 
 
 async def remove_at_once(world: World) -> None:

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World, edit_replies
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
@@ -34,7 +35,6 @@ from tests.unit.engine.window.windows import (
     set_classes,
     settle_all,
 )
-from tests.unit.engine.world import CLUSTER, World, edit_replies
 
 STOP = deny_write_acl("orders")
 

@@ -7,6 +7,9 @@ from datetime import timedelta
 from typing import Any
 from unittest.mock import patch
 
+from harness.simulated_engine.patches import UNTIL_TEST_ENDS
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.kubernetes.values import omit
 from sluice.api.objects import Key, key_of
 from sluice.engine.hold import reconciler as holds
 from sluice.engine.runtime.reconciler import Outcome
@@ -14,9 +17,6 @@ from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.window.reconciler import DeletedTopicReconciler
 from sluice.plan.kafka_types import ConfigValue, TopicDescription, TopicPartition
 from sluice.plan.window.deleted_topic import restoring_topic
-from tests.simulation.kubernetes.values import omit
-from tests.unit.engine.world import CLUSTER, World
-from tests.unit.patches import UNTIL_TEST_ENDS
 
 OWN = {"nodePools": [{"name": "kafka", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}]}
 EXTERNAL = {"external": {"bootstrapServers": ["a:1"]}}

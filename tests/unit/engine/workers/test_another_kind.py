@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.reasons import Reason
 from sluice.engine import workers as package
 from sluice.engine.replay.identity import REPLAY_WORKERS
@@ -18,7 +19,6 @@ from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerPlan, WorkerSet
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.workers.pods import JobState
-from tests.unit.engine.world import CLUSTER, World
 
 ARCHIVES = WorkerKind("Topic", "archive", lambda owner: str(owner.key))
 PLAN = WorkerPlan('{"topic": "orders"}', shards=2)

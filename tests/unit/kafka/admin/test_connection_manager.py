@@ -13,10 +13,10 @@ from unittest.mock import Mock
 import pytest
 from kafka.protocol.metadata import MetadataRequest
 
+from harness.simulation.kafka.cluster import Kafka
+from harness.simulation.kafka.listeners import Listeners
 from sluice.kafka.admin.requests import RequestChannel
 from sluice.kafka.settings import ConnectionSettings
-from tests.simulation.kafka.cluster import Kafka
-from tests.simulation.kafka.listeners import Listeners
 
 
 async def connect_socket(host: str, port: int, _: ConnectionSettings) -> socket.socket:

@@ -9,6 +9,7 @@ import pytest
 from kafka.protocol.admin import DescribeLogDirsResponse
 from kafka.protocol.metadata import MetadataResponse
 
+from harness.simulated_engine.world import ADDRESS, World
 from sluice.kafka.admin import cluster
 from sluice.kafka.admin.cluster import _log_dir
 from sluice.kafka.admin.metadata_and_logdirs_decoding import (
@@ -18,7 +19,6 @@ from sluice.kafka.admin.metadata_and_logdirs_decoding import (
     decode_topics,
 )
 from sluice.kafka.admin.topics import _topic
-from tests.unit.engine.world import ADDRESS, World
 
 ANSWERS = 60
 

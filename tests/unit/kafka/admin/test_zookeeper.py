@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 from kafka.protocol.admin import CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest
 
+from harness.simulation.kafka import Acl, Kafka, Network
 from sluice.engine.user.acls_and_quotas import apply_acl_changes
 from sluice.kafka.admin import acls_scram_quotas
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.acl_and_quota_changes import acl_changes
-from tests.simulation.kafka import Acl, Kafka, Network
 
 LATE = 2
 """The broker that is behind."""

@@ -6,11 +6,11 @@ from unittest.mock import patch
 import numpy as np
 import pytest
 
+from harness.simulation.archive_builder import ArchivedRecord, make_batch
 from sluice.kafka.records import key_table
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.key_table import KeySpace, LastOffsetTable, digest_keys
-from tests.support.archives import ArchivedRecord, make_batch
 
 
 def parse(pairs, first=0):

@@ -13,6 +13,7 @@ from kafka.protocol.consumer import FetchRequest
 from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
 from kafka.protocol.sasl import SaslAuthenticateRequest
 
+from harness.simulation.kafka.listeners import Lost
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire import connection as wire
 from sluice.kafka.wire.connection import Connection
@@ -20,7 +21,6 @@ from sluice.kafka.wire.fetch_produce import FETCH, fetch_request
 from sluice.kafka.wire.incoming import ConnectionLostError
 from sluice.kafka.wire.socket_writer import first_bytes
 from sluice.worker.kafka_sink import SendWindow
-from tests.simulation.kafka.listeners import Lost
 from tests.unit.kafka.sockets import open_socket_pair
 from tests.unit.kafka.wire.responses import response
 from tests.unit.worker.copying import Brokers

@@ -9,10 +9,10 @@ import pytest
 from kafka.protocol.admin import DescribeProducersRequest
 from kafka.protocol.producer import EndTxnRequest, InitProducerIdRequest, ProduceRequest, TxnOffsetCommitRequest
 
+from harness.simulation.kafka.listeners import Lost
 from sluice.kafka.record_errors import RefusedError
 from sluice.kafka.replay_positions import Position
 from sluice.kafka.wire.transaction import ProducerIdentity
-from tests.simulation.kafka.listeners import Lost
 from tests.unit.worker.copying import VALUES, Brokers, run
 
 

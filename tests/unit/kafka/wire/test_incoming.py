@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from harness.tls.certificates import CertificateAuthority
 from sluice.kafka.wire.incoming import ConnectionLostError, ResponseReader
 from sluice.tls_trust import create_client_context
-from tests.support.certificates import CertificateAuthority
 from tests.unit.kafka.sockets import open_socket_pair
 from tests.unit.kafka.wire.responses import response
 

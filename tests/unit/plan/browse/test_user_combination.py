@@ -6,9 +6,9 @@ from types import SimpleNamespace
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from harness.simulation.kafka.security import Acl, SecurityActs
 from sluice.plan.browse.user_acls import KafkaPermission, UserAcls
 from sluice.plan.browse.user_combination import MOST_USERS, combine_users
-from tests.simulation.kafka.security import Acl, SecurityActs
 
 NAMES = ("a", "ab", "abc", "abx", "ax", "b", "bx", "c", "x")
 PERMISSIONS = [

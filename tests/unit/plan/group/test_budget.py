@@ -6,6 +6,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from harness.manual.docs import ROOT
 from sluice.api.group_lag import Breach
 from sluice.api.reasons import Reason
 from sluice.plan.group.error_budget import (
@@ -16,7 +17,6 @@ from sluice.plan.group.error_budget import (
     describe_budget,
     update_breaches,
 )
-from tests.support.docs import ROOT
 
 NOW = datetime(2026, 3, 1, tzinfo=UTC)
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from harness.manual.docs import ROOT
 from sluice.api.crd import object_schema
 from sluice.api.objects import KINDS, Cluster, Key, parse
 from sluice.plan.admission.rules import ClusterView, list_refusals
@@ -17,7 +18,6 @@ from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import find_owners
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls
 from sluice.plan.tenant.used_names import FIELDS
-from tests.support.docs import ROOT
 
 Body = dict[str, Any]
 DEMO = {"name": "demo", "namespace": "kafka"}

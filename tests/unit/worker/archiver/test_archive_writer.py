@@ -7,6 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from harness.simulation.bucket import MemoryBucket
+from harness.simulation.kafka import Acl, NewRecord
+from harness.simulation.kafka.network import _Manager, _Session
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import BucketUnreachableError
 from sluice.archive.format import packs
@@ -20,9 +23,6 @@ from sluice.plan.user.login_names import revocation_acl
 from sluice.worker.archiver import fetch_and_commit_loop
 from sluice.worker.assignment import KafkaAccess
 from sluice.worker.errors import UnreachableError
-from tests.simulation.bucket import MemoryBucket
-from tests.simulation.kafka import Acl, NewRecord
-from tests.simulation.kafka.network import _Manager, _Session
 from tests.support.archive_writer import ARCHIVE_ID, INDEX_KEYS, begin_timeline
 from tests.unit.worker.archiver.writer_bench import COMPACTED, GROUP, story
 

@@ -7,6 +7,7 @@ from itertools import islice, pairwise
 
 import pytest
 
+from harness.archive_checks.full_copy_model import DAY_MS, ModelledPartition, run_schedule
 from sluice.plan.archive import full_copy_schedule
 from sluice.plan.archive.clock_skew import set_back
 from sluice.plan.archive.commits import (
@@ -18,7 +19,6 @@ from sluice.plan.archive.commits import (
     TopicHistory,
 )
 from sluice.plan.archive.full_copy_schedule import FullCopySchedule
-from tests.support.full_copy_model import DAY_MS, ModelledPartition, run_schedule
 
 STEPS_IN_KEEP = 60
 SEEDS_WITHOUT_OTHER_TRAFFIC = 200

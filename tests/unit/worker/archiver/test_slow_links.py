@@ -6,8 +6,8 @@ from itertools import pairwise
 
 import pytest
 
+from harness.simulation.slow_link import SlowLink
 from sluice.worker.archiver import tail_copy
-from tests.simulation.slow_link import SlowLink
 from tests.unit.worker.archiver.open_transactions import begin
 from tests.unit.worker.archiver.writer_bench import story
 

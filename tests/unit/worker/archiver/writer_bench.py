@@ -7,14 +7,14 @@ import random
 import time
 from dataclasses import replace
 
+from harness.simulation.bucket import MemoryBucket
+from harness.simulation.clock import VirtualLoop, use_virtual_clock
+from harness.simulation.kafka import Kafka, Network
+from harness.simulation.kafka.topics import print_id
 from sluice.plan.archive.commits import PartitionId
 from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.process import ArchiveWriter
 from sluice.worker.assignment import KafkaAccess
-from tests.simulation.bucket import MemoryBucket
-from tests.simulation.clock import VirtualLoop, use_virtual_clock
-from tests.simulation.kafka import Kafka, Network
-from tests.simulation.kafka.topics import print_id
 from tests.support.archive_writer import ARCHIVE_ID, WrittenArchive, begin_timeline, write_topics
 
 GROUP = "sluice-archive.kafka.main"

@@ -10,6 +10,9 @@ from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import patch
 
+from harness.simulation.bucket import MemoryBucket, make_root_key
+from harness.simulation.clock import VirtualLoop, use_virtual_clock
+from harness.simulation.kafka import Commit, Kafka, Network, NewRecord
 from sluice.archive.keys.access import ArchiveAccess
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store.interface import BucketAddress
@@ -32,9 +35,6 @@ from sluice.worker.assignment import (
 )
 from sluice.worker.restore.mounted_archive import MountedArchive
 from sluice.worker.restore.options import ACCESS_FILE, OPTIONS_FILE, RestoreOptions
-from tests.simulation.bucket import MemoryBucket, make_root_key
-from tests.simulation.clock import VirtualLoop, use_virtual_clock
-from tests.simulation.kafka import Commit, Kafka, Network, NewRecord
 from tests.support.restore_points import take_point
 
 PRIMARY, STANDBY, GROUP = "east:1", "west:1", "standby"

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulation.kafka import NewRecord
 from sluice.archive.format.chain import commit_name
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
@@ -12,7 +13,6 @@ from sluice.plan.archive.commits import Gap, GapCause, PartitionId
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.restore.compaction_limits import CompactionLimits
 from sluice.worker.errors import GaveUpError
-from tests.simulation.kafka import NewRecord
 from tests.unit.worker.standby.following import append_commit, fill_three_records, wait_until, with_sites
 
 

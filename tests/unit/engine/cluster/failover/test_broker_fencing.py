@@ -9,6 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World, until
 from sluice.engine.cluster.failover import broker_fencing
 from sluice.engine.cluster.failover.broker_fencing import BrokerFencer
 from sluice.engine.runtime.errors import NotLeaderError
@@ -18,7 +19,6 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.pki import make_authority
 from sluice.manifests import labels
 from tests.unit.engine.cluster.clusters import DEMO, POOL, list_ready_nodes, make_cluster_body
-from tests.unit.engine.world import NOW, World, until
 
 DEAD = 2
 

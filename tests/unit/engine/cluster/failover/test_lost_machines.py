@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, NOW, World, edit_replies
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.failover.lost_kubernetes_nodes import recover_lost_nodes
@@ -21,7 +22,6 @@ from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.problem import Problem
 from tests.unit.engine.cluster.clusters import POOL, make_cluster
-from tests.unit.engine.world import CLUSTER, NOW, World, edit_replies
 
 HOST = "kubernetes.io/hostname"
 OFF = {"key": "node.kubernetes.io/out-of-service", "effect": "NoSchedule"}

@@ -6,10 +6,10 @@ import asyncio
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.cluster.failover import sick_leaders
 from sluice.plan.cluster.failover.sick_leaders import Suspect
 from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.world import World
 
 LED_BY = [TopicPartition("orders", number) for number in range(3)]
 """The partition that each broker leads."""

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.failover.unclean_elections import run_unclean_elections
 from sluice.engine.cluster.step_values import UncleanElectionsView
@@ -14,7 +15,6 @@ from sluice.journal.audit_entries import AuditRecord
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding, Broker, ClusterDescription, LeaderCandidates, TopicPartition
 from tests.unit.engine.cluster.clusters import DEMO
-from tests.unit.engine.world import World
 
 ENTRY: dict[str, Any] = {
     "topic": "orders",

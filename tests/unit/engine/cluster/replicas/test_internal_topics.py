@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.cluster.replicas.internal_topics import InternalTopics
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.unit.engine.world import CLUSTER, World
 
 OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 POOL = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}

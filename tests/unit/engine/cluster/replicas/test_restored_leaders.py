@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World, spy_on
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from tests.unit.engine.cluster.clusters import DEMO, make_cluster, read_broker_metric
-from tests.unit.engine.world import NOW, World, spy_on
 
 READY = {"demo-0": NOW, "demo-1": NOW}
 

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.upgrade import client_sampler
 from sluice.engine.cluster.upgrade.client_sampler import ClientSampler
@@ -14,7 +15,6 @@ from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.cluster.upgrade import client_samples
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.engine.cluster.upgrade.node_pages import NODES, NodePages
-from tests.unit.engine.world import CLUSTER, World
 from tests.unit.plan.cluster.upgrade.played_clients import commits, ends
 
 

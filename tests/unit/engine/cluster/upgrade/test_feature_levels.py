@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.reasons import Reason
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.stale_request_annotations import record_past_requests
@@ -20,7 +21,6 @@ from sluice.plan.cluster.nodes.kafka_version import target_version
 from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from tests.unit.engine.cluster.clusters import DEMO, list_ready_nodes, load_objects
-from tests.unit.engine.world import World
 
 NAME = names.identity_secret("demo")
 

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
+from harness.processes.lifecycle import free_port
+from harness.simulated_engine.world import NOW, World
 from sluice.api.upgrade_analysis import Analysis, LoadLimits
 from sluice.engine.cluster.upgrade.measurements import UpgradeWatches
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoad
-from tests.support.processes import free_port
 from tests.unit.engine.cluster.clusters import make_cluster
 from tests.unit.engine.cluster.upgrade.node_pages import NODES, NodePages
-from tests.unit.engine.world import NOW, World
 
 
 @pytest.fixture

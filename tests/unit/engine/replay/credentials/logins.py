@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from tests.support.certificates import CertificateAuthority
+from harness.simulated_engine.world import CLUSTER, World
+from harness.tls.certificates import CertificateAuthority
 from tests.unit.engine.replay.replays import put_cluster, put_login
-from tests.unit.engine.world import CLUSTER, World
 
 
 def login(world: World, mechanism: str, namespace: str = CLUSTER.namespace) -> None:

@@ -8,6 +8,9 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.kafka import Acl
+from harness.simulation.lifetime import Lifetime
 from sluice.api.objects import Key
 from sluice.engine.runtime.conditions import format_time
 from sluice.engine.runtime.errors import CredentialsWithheldError
@@ -17,12 +20,9 @@ from sluice.manifests.metadata import encode_secret_data
 from sluice.manifests.workers import CREDENTIALS_SINCE
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.warnings.warning_codes import WarningCode
-from tests.simulation.kafka import Acl
-from tests.support.lifetime import Lifetime
 from tests.support.plan_warnings import codes_of, texts_of
 from tests.unit.engine.replay.credentials.logins import login
 from tests.unit.engine.replay.replays import JOB, deny_operator, put_topic
-from tests.unit.engine.world import CLUSTER, World
 
 FORBIDDEN = "CLUSTER_AUTHORIZATION_FAILED"
 

@@ -6,11 +6,11 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.replay.identity import REPLAY_WORKERS
 from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
 from tests.unit.engine.replay.credentials.logins import login
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import CLUSTER, World
 
 
 @pytest.fixture

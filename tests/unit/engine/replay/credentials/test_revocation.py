@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.replay import identity, suspend_resume_cancel
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
@@ -16,7 +17,6 @@ from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.replay.suspend_resume_cancel import ControlAct, token_digest
 from tests.unit.engine.replay.replays import JOB, put_cluster
-from tests.unit.engine.world import World
 
 LEAKED = "its key leaked"
 BOB = json.dumps(

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.engine.replay.identity import ledger_key_of
-from tests.unit.engine.world import World
 
 SAID = {"format": "JSONSchema", "definition": '{"type": "object"}'}
 FAILS: dict[str, Any] = {"validation": {}}

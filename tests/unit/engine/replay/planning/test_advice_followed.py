@@ -15,13 +15,13 @@ from itertools import combinations
 
 import pytest
 
+from harness.simulated_engine.world import NOW
+from harness.simulation.kafka import NewRecord
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.position.offset_metadata import Counts
-from tests.simulation.kafka import NewRecord
 from tests.unit.engine.replay.planning.failed_replays import SAID, delete, key, message
 from tests.unit.engine.replay.replays import add_source, put_topic
-from tests.unit.engine.world import NOW
 
 HOUR = timedelta(hours=1)
 JUDGEMENTS = [{}, {"validation": {}}, {"validation": {"onInvalid": "Skip"}}]

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
@@ -28,7 +29,6 @@ from tests.unit.engine.replay.planning.failed_replays import (
     ranges,
 )
 from tests.unit.engine.replay.replays import add_source, add_targets, put_cluster, put_topic, write_records
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

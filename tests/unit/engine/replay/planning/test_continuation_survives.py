@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.lifetime import KilledError, Lifetime
 from sluice.engine.replay import running
 from sluice.engine.replay.planning import changed_spec
 from sluice.engine.runtime.reconciler import Outcome
@@ -12,7 +14,6 @@ from sluice.journal.ledger import Ledger, LedgerState
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.progress import CommittedPosition
-from tests.support.lifetime import KilledError, Lifetime
 from tests.unit.engine.replay.planning.failed_replays import (
     FAILS,
     SAID,
@@ -23,7 +24,6 @@ from tests.unit.engine.replay.planning.failed_replays import (
     ranges,
 )
 from tests.unit.engine.replay.replays import put_topic
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

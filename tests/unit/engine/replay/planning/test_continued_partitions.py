@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.kafka import Commit
 from sluice.journal import replay_positions as group_positions
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.replay_positions import Position
@@ -14,7 +16,6 @@ from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.worker.assignment import Partitioning
-from tests.simulation.kafka import Commit
 from tests.unit.engine.replay.planning.failed_replays import (
     FAILS,
     SAID,
@@ -26,7 +27,6 @@ from tests.unit.engine.replay.planning.failed_replays import (
 )
 from tests.unit.engine.replay.replays import add_targets, put_topic
 from tests.unit.engine.replay.several_topics import SHOP, add_shop
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

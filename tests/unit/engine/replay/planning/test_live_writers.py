@@ -8,13 +8,13 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.kafka import NewRecord, Record
+from harness.simulation.kafka.batches import Batch
 from sluice.engine.replay.planning import active_producers as replay_writers
 from sluice.engine.replay.planning.active_producers import has_new_writes, live_writers
 from sluice.plan.replay.ledger_key import RUN_PREFIX
 from sluice.plan.replay.planning.active_producers import warn_of_unnoticed_producer
-from tests.simulation.kafka import NewRecord, Record
-from tests.simulation.kafka.batches import Batch
-from tests.unit.engine.world import World
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
 YEARS, WEEK, SECONDS = timedelta(days=4000), timedelta(days=7), timedelta(seconds=3)

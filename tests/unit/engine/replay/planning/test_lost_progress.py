@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.journal.ledger import LedgerState
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.progress import CommittedPosition
 from tests.unit.engine.replay.planning.failed_replays import SAID, SKIPS, WHOLE, leave_failed_replay, message, ranges
 from tests.unit.engine.replay.replays import put_topic, recreate_topic
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.servers.schema_registry import StandInRegistry
 from sluice.api.objects import Key
 from sluice.api.replay import ReplayJobSpec
 from sluice.journal.ledger import LedgerEntry, LedgerState
@@ -22,7 +23,6 @@ from sluice.plan.replay.planning.migration_changes import LISTS
 from sluice.plan.replay.planning.schema_conversion import warn_of_dropped_fields
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
-from tests.support.schema_registry import StandInRegistry
 from tests.unit.engine.replay.planning.schema_versions import (
     CENTS,
     FIRST,

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
+from harness.simulation.kafka import NO_TIMESTAMP, NewRecord
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.plan.replay.planning import selection
 from sluice.plan.warnings.warning_codes import WarningCode
 from sluice.schema.schema import find_schema_error
-from tests.simulation.kafka import NO_TIMESTAMP, NewRecord
 from tests.support.plan_warnings import codes_of, texts_of
 from tests.unit.engine.replay.planning.failed_replays import delete, message
 from tests.unit.engine.replay.replays import add_source, put_topic, recreate_topic, write_records

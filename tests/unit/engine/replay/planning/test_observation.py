@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
+from harness.simulation.kafka import NewRecord
 from sluice.api.replay import ReplayJobSpec
 from sluice.engine.replay.planning.observation import _count_scanned_offsets, _open_transactions
 from sluice.plan.kafka_types import TopicPartition, TransactionDescription
 from sluice.plan.replay.planning.plan_input import OpenTransaction
 from sluice.plan.replay.planning.range import AskedBounds
-from tests.simulation.kafka import NewRecord
-from tests.unit.engine.world import World
 
 FIRST, SECOND = TopicPartition("orders", 0), TopicPartition("orders", 1)
 

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import NOW, World
+from harness.simulation.kafka import NewRecord
 from sluice.kafka.retention import read_retention_inventory
 from sluice.plan.times import format_time
 from sluice.plan.warnings.warning_codes import WarningCode
-from tests.simulation.kafka import NewRecord
 from tests.unit.engine.replay.replays import make_replay_world
-from tests.unit.engine.world import NOW, World
 
 DAY_MS = 86_400_000
 

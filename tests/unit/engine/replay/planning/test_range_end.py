@@ -6,12 +6,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from harness.simulated_engine.world import World
 from sluice.kafka import range_end
 from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.range_end import RangeTail
 from tests.unit.engine.replay.planning.timed_logs import NOW, PLACE, make_log_world
-from tests.unit.engine.world import World
 
 TO = 1000
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER
 from sluice.api.objects import Key
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.other_groups import warn_of_other_groups, warn_of_sharing_groups
@@ -9,7 +10,6 @@ from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.engine.replay.credentials.logins import login
 from tests.unit.engine.replay.replays import JOB, add_source, put_object, put_topic
-from tests.unit.engine.world import CLUSTER
 
 REDRIVE = {
     "mode": "Redrive",

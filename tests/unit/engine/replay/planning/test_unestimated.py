@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.replay.planning import estimate
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import texts_of
 from tests.unit.engine.replay.replays import make_replay_world
-from tests.unit.engine.world import World
 
 RETRY = "To estimate again, delete this ReplayJob and apply it again"
 

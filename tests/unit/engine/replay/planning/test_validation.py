@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.replay_validation import InvalidRecord
 from sluice.cli.replay.create import SelectionFlags, selection_fields
 from sluice.engine.replay.assignment import build_assignment
@@ -27,7 +28,6 @@ from sluice.worker.assignment import KafkaAccess
 from sluice.worker.selection.record_rules import DeadLetterTopic, ValueRule
 from tests.support.plan_warnings import codes_of
 from tests.unit.engine.replay.replays import JOB, add_source, add_targets, find_topic_id, put_topic
-from tests.unit.engine.world import World
 from tests.unit.plan.replay.planning.plan_inputs import KEPT, NOW, make_input, spec
 
 SAID = {"format": "JSONSchema", "definition": '{"type": "object"}'}

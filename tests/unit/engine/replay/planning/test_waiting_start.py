@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import NOW
 from sluice.api.objects import Key
 from sluice.engine.replay.identity import run_name_of
 from sluice.engine.replay.planning import frozen_plan
@@ -20,7 +21,6 @@ from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, warnings_of
 from tests.unit.engine.replay.planning.failed_replays import delete, message
 from tests.unit.engine.replay.replays import JOB, add_source, write_records
-from tests.unit.engine.world import NOW
 
 WAITING = {"from": {"at": "Waiting"}}
 DLQ = TopicPartition("source", 0)

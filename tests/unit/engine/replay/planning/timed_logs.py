@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import UTC, datetime
 
+from harness.simulated_engine.world import World
+from harness.simulation.kafka import NewRecord
 from sluice.plan.kafka_types import TopicPartition
-from tests.simulation.kafka import NewRecord
-from tests.unit.engine.world import World
 
 PLACE = TopicPartition("orders", 0)
 NOW = 10**6

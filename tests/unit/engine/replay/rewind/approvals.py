@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from harness.simulated_engine.world import World
 from sluice.plan.times import format_time
-from tests.unit.engine.world import World
 
 
 async def request(world: World, to: dict[str, Any] | None = None, **rewind: Any) -> dict[str, Any]:

@@ -2,8 +2,8 @@
 
 import pytest
 
+from harness.simulated_engine.world import World
 from tests.unit.engine.replay.rewind.rewinds import add_rewind
-from tests.unit.engine.world import World
 
 
 @pytest.fixture

@@ -8,16 +8,16 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.lifetime import Lifetime
 from sluice.api.objects import Key
 from sluice.engine.replay.rewind import steps
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal import ledger
 from sluice.plan.times import format_time
 from sluice.plan.warnings.warning_codes import WarningCode
-from tests.support.lifetime import Lifetime
 from tests.unit.engine.replay.replays import JOB, put_cluster, put_object, write_records
 from tests.unit.engine.replay.rewind.approvals import approve, get_plan, request
-from tests.unit.engine.world import CLUSTER, World
 
 
 @pytest.fixture

@@ -6,9 +6,9 @@ from datetime import timedelta
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.engine.runtime.reconciler import Outcome
 from tests.unit.engine.replay.replays import JOB
-from tests.unit.engine.world import World
 
 # -- undo --------------------------------------------------------------------------------------------------------------
 

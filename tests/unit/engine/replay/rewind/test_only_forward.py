@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.replay import ReplayJobSpec
 from sluice.plan.replay.ledger_key import hash_rewind, ledger_key
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.unit.engine.replay.replays import put_cluster
 from tests.unit.engine.replay.rewind.approvals import approve, get_plan, request
-from tests.unit.engine.world import World
 
 
 def apply_skip(world: World, uid: str = "1", offset: int = 40, **rewind: Any) -> None:

@@ -8,6 +8,8 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import CLUSTER, World
+from harness.simulation.lifetime import KilledError, Lifetime
 from sluice.api.objects import Key
 from sluice.engine.replay.rewind import observation
 from sluice.engine.replay.rewind import steps as engine
@@ -15,10 +17,8 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal import ledger
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.warnings.warning_codes import WarningCode
-from tests.support.lifetime import KilledError, Lifetime
 from tests.support.plan_warnings import texts_of
 from tests.unit.engine.replay.replays import JOB, put_cluster, put_object, write_records
-from tests.unit.engine.world import CLUSTER, World
 
 
 @pytest.fixture

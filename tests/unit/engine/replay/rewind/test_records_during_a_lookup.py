@@ -7,12 +7,12 @@ from itertools import count
 
 import pytest
 
+from harness.simulated_engine.world import NOW
+from harness.simulation.kafka import NewRecord
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.times import format_time
-from tests.simulation.kafka import NewRecord
 from tests.unit.engine.replay.replays import make_replay_world
-from tests.unit.engine.world import NOW
 
 PLACE = TopicPartition("orders", 0)
 OLD_RECORDS = 200

@@ -2,8 +2,8 @@
 
 import pytest
 
+from harness.simulation.kafka import Commit
 from sluice.plan.replay.rewind import new_group_offsets
-from tests.simulation.kafka import Commit
 from tests.support.commit_metadata import commit_of_streams, read_metadata
 from tests.unit.engine.replay.rewind.rewinds import GROUP, place
 

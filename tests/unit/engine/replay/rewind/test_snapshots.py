@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.simulated_engine.world import World
 from sluice.api.objects import Key
 from sluice.journal import group_snapshots
 from sluice.journal.group_snapshots import serialize_snapshot, snapshot_key
@@ -21,7 +22,6 @@ from tests.unit.engine.replay.replays import (
     put_object,
 )
 from tests.unit.engine.replay.rewind.rewinds import GROUP, place
-from tests.unit.engine.world import World
 
 NAME = "billing-20260101t135935z"
 AT_TWO = {"snapshotAt": {"time": "2026-01-01T15:00:00+01:00"}}

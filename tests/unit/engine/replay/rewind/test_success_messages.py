@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from harness.simulated_engine.world import World
 from tests.unit.engine.replay.loss_words import find_losses
-from tests.unit.engine.world import World
 
 
 async def test_a_rewind_that_skips_no_record_has_succeeded(world: World) -> None:

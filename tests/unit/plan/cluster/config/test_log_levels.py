@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from hack.cache import ROOT
+from harness.builds.cache import ROOT
 from sluice.api.logging import SUPERVISOR_LOGGERS
 from sluice.plan.admission.rules import ClusterView, find_warnings
 from tests.unit.engine.cluster.clusters import make_cluster_body

@@ -19,10 +19,10 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
+from harness.tls.company_pki import NOW, Issued, authority, chain, leaf, read
 from sluice.kube import pki, provided_pem
 from sluice.plan.cluster.keys import certificate_checks as checks
 from sluice.plan.cluster.keys.certificate_checks import CertificateChain
-from tests.support.company_pki import NOW, Issued, authority, chain, leaf, read
 
 ROOT = authority("Root")
 ISSUING = authority("Issuing", ROOT, days=1000)

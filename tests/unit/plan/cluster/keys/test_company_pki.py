@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Any
 
+from harness.tls.company_pki import NOW, authority, chain, leaf
 from sluice.plan.cluster.keys.certificate_checks import CertificateDefect
 from sluice.plan.cluster.keys.company_pki import (
     CertificateWait,
@@ -18,7 +19,6 @@ from sluice.plan.cluster.keys.company_pki import (
     next_roots,
 )
 from sluice.plan.times import format_time
-from tests.support.company_pki import NOW, authority, chain, leaf
 
 ROOT = authority("Root")
 HELD = chain(leaf(ROOT, ["a", "b"]))

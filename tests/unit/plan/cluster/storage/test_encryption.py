@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from harness.manual.docs import ROOT
 from sluice.api.cluster import NodePool
 from sluice.manifests import labels
 from sluice.plan.cluster.storage.encryption import (
@@ -16,7 +17,6 @@ from sluice.plan.cluster.storage.encryption import (
     assess_pool_encryption,
     list_encryption_problems,
 )
-from tests.support.docs import ROOT
 
 Body = dict[str, Any]
 EBS, GCE = "ebs.csi.aws.com", "pd.csi.storage.gke.io"

@@ -1,0 +1,1 @@
+"""Renders the Helm chart, and reads the queries of its Grafana dashboards."""

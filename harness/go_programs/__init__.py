@@ -1,0 +1,1 @@
+"""Builds this project's Go programs, such as the brokers' supervisor."""

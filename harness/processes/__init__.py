@@ -1,0 +1,1 @@
+"""Starts and stops the processes of tests, finds free ports, and reads the status of processes."""

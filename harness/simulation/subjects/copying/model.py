@@ -1,0 +1,325 @@
+"""What the manual says of a Copy: when it is refused, and what it writes. The input is a manifest's spec."""
+
+import math
+import re
+from collections import Counter
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import NamedTuple
+
+from harness.replay_checks import copy_rules
+from harness.simulation.kafka import NO_TIMESTAMP
+from harness.simulation.subject import to_seconds
+from harness.simulation.subjects.cluster import CLUSTER
+
+SOURCE_CLUSTER = f"{CLUSTER.namespace}/{CLUSTER.name}"
+_EARLIEST, _LATEST = {"at": "Earliest"}, {"at": "Latest"}
+
+
+class SourceLog(NamedTuple):
+    """A partition of a source.
+
+    Attributes:
+        records: those that a ``read_committed`` consumer gets.
+        first_ms: the timestamp of the first record that is left, even if it was aborted.
+        deleted: the records that were before ``start``.
+        held_back: the records from the beginning of an open transaction on.
+    """
+
+    records: list
+    start: int
+    first_ms: int | None
+    deleted: list
+    held_back: list
+
+
+class TargetTopic(NamedTuple):
+    """``partitions`` has the committed records of each."""
+
+    partitions: list
+    is_compacted: bool
+    has_writer: bool
+    has_append_time: bool
+
+
+class GroupSnapshot(NamedTuple):
+    """``name`` is None for the positions to which a Rewind has moved the group."""
+
+    name: str | None
+    group: str
+    time: float
+    positions: dict
+    is_of_rewind: bool = False
+
+
+class Situation(NamedTuple):
+    """Kafka at the time of a plan. A key of ``targets`` is whether a topic is in the other cluster, and its name."""
+
+    now: float
+    sources: dict
+    targets: dict
+    snapshots: list
+
+
+class Limit(NamedTuple):
+    """One end of a partition's range: ``by`` is the attribute of records that is compared with ``value``."""
+
+    by: str
+    value: float
+
+
+class Span(NamedTuple):
+    """The range of one partition, and the key of its target in `Situation`."""
+
+    source: str
+    partition: int
+    target: tuple
+    start: Limit
+    end: Limit
+
+    @property
+    def place(self):
+        return self.source, self.partition
+
+    def has(self, record):
+        return self.start.value <= getattr(record, self.start.by) and getattr(record, self.end.by) < self.end.value
+
+
+class Copy(NamedTuple):
+    """The offset of a record in its source, its partition in the target, and its key, value, headers and timestamp."""
+
+    offset: int
+    partition: int
+    content: tuple
+
+
+@dataclass
+class Prediction:
+    """The result of a spec.
+
+    Attributes:
+        refusals: a regular expression for each reason to refuse the spec. If there is one, the rest means nothing.
+        copies: by span, what is written, in this order.
+        failures: by span, the offset of each record that ends the replay, with the reason of the condition.
+        counts: fields of ``status.progress``.
+        unevaluated: by span and offset, the cause for which the expression can't be evaluated for a record.
+    """
+
+    refusals: list = field(default_factory=list)
+    copies: dict = field(default_factory=dict)
+    failures: dict = field(default_factory=dict)
+    counts: Counter = field(default_factory=Counter)
+    unevaluated: dict = field(default_factory=dict)
+
+
+class _NoPositionError(Exception):
+    """A bound stands for no offset or time. The argument is what the refusal has to say."""
+
+
+def predict(name, spec, situation, unread=()):
+    """The result of the ReplayJob ``name``. ``unread``: by place, the offset from which its plan reads nothing."""
+    prediction = Prediction()
+    spans = _list_spans(spec, situation, prediction.refusals)
+    prediction.refusals += _list_target_refusals(spec, situation, spans)
+    if not prediction.refusals:
+        for span in spans:
+            end = dict(unread).get(span.place, math.inf)
+            records = situation.sources[span.source][span.partition].records
+            records = [record for record in records if record.offset < end and span.has(record)]
+            _copy_span(name, spec, span, records, situation.targets[span.target], prediction)
+    return prediction
+
+
+def list_topic_pairs(spec):
+    """Each source topic, with the range that applies to it and the key of its target."""
+    source, target = spec["source"], spec["target"]
+    names = {pair["source"]: pair["topic"] for pair in target.get("topics", ())}
+    for entry in source.get("topics") or [{"topic": source["topic"]}]:
+        key = "clusterRef" in target, names.get(entry["topic"], target.get("topic"))
+        yield entry["topic"], source.get("range", {}) | entry, key
+
+
+def read_content(record, target):
+    """What a copy keeps of a record."""
+    return record.key, record.value, tuple(record.headers), None if target.has_append_time else record.timestamp
+
+
+def read_time(text):
+    return datetime.fromisoformat(text).timestamp()
+
+
+def _list_spans(spec, situation, refusals):
+    spans = []
+    if _is_inverted(spec["source"].get("range", {})):
+        refusals.append("ends before it starts")
+    for source, chosen, target in list_topic_pairs(spec):
+        logs = situation.sources[source]
+        partitions = sorted(set(chosen.get("partitions") or range(len(logs))))
+        refusals += _list_invalid_bounds(chosen, situation)
+        overrides = {override["partition"]: override for override in chosen.get("overrides", ())}
+        refusals += [f"partition {number} isn't replayed" for number in overrides if number not in partitions]
+        if any(_is_inverted(chosen | overrides.get(number, {})) for number in {*partitions, *overrides}):
+            refusals.append("ends before it starts")
+        for number in partitions:
+            bounds = chosen | overrides.get(number, {})
+            if number >= len(logs):
+                refusals.append(f"no partition {number}")
+                continue
+            try:
+                start = _resolve(bounds.get("from", _EARLIEST), (source, number), situation)
+                end = _resolve(bounds.get("to", _LATEST), (source, number), situation)
+            except _NoPositionError as error:
+                refusals.append(str(error))
+                continue
+            spans.append(Span(source, number, target, start, end))
+            first_kept = min(logs[number].start, end.value if end.by == "offset" else math.inf)
+            if _needs_all_records(spec, bounds.get("from", {}), situation) and start.value < first_kept:
+                refusals.append("deleted .*onExpired")
+    return spans
+
+
+def _list_invalid_bounds(chosen, situation):
+    """Each bound has to be valid, even if overrides replace it in all partitions."""
+    for bound in (one.get(side, {}) for one in (chosen, *chosen.get("overrides", ())) for side in ("from", "to")):
+        if bound.get("at") == "Waiting":
+            yield "Waiting needs mode: Redrive"
+        if bound.keys() & {"snapshot", "snapshotAt"}:
+            try:
+                _find_snapshot(bound, situation)
+            except _NoPositionError as error:
+                yield str(error)
+
+
+def _is_inverted(bounds):
+    start, end = bounds.get("from", {}), bounds.get("to", {})
+    orders = {"offset": int, "time": read_time, "ago": lambda text: -to_seconds(text)}
+    return any(order(start[form]) > order(end[form]) for form, order in orders.items() if form in start and form in end)
+
+
+def _resolve(bound, place, situation):
+    [(form, value)] = bound.items()
+    match form:
+        case "offset":
+            return Limit("offset", value)
+        case "time":
+            return Limit("timestamp", round(read_time(value) * 1000))
+        case "ago":
+            return Limit("timestamp", (int(situation.now) - to_seconds(value)) * 1000)
+        case "at":
+            return Limit("offset", math.inf if value == "Latest" else -math.inf)
+    snapshot = _find_snapshot(bound, situation)
+    if place not in snapshot.positions:
+        raise _NoPositionError(f"no committed offset in partition {place[1]} of {place[0]}")
+    return Limit("offset", snapshot.positions[place])
+
+
+def _find_snapshot(bound, situation):
+    if name := bound.get("snapshot"):
+        if found := next((one for one in situation.snapshots if one.name == name), None):
+            return found
+        raise _NoPositionError(f"snapshot {name} doesn't exist")
+    wanted = bound["snapshotAt"]
+    time = read_time(wanted["time"])
+    if time > situation.now:
+        raise _NoPositionError("is in the future")
+    earlier = [one for one in situation.snapshots if one.group == wanted["group"] and one.time <= time]
+    if not earlier:
+        raise _NoPositionError("oldest snapshot|has no snapshot")
+    if time - earlier[-1].time > to_seconds(wanted.get("within", "2h")):
+        raise _NoPositionError("increase snapshotAt.within")
+    return earlier[-1]
+
+
+def _needs_all_records(spec, start, situation):
+    """Whether a start is refused if its records are deleted. A Rewind's snapshot, if named, only gives a warning."""
+    if spec["source"].get("onExpired") == "Skip":
+        return False
+    return "snapshotAt" in start or ("snapshot" in start and not _find_snapshot(start, situation).is_of_rewind)
+
+
+def _list_target_refusals(spec, situation, spans):
+    ordering, keeps_numbers = (
+        spec.get("ordering", "Refuse"),
+        spec["target"].get("partitioning", "Preserve") == "Preserve",
+    )
+    if not keeps_numbers and (ordering == "SkipSuperseded" or "skipPresent" in spec):
+        yield "partitioning: Preserve"
+    for span in spans:
+        target, (is_elsewhere, name) = situation.targets[span.target], span.target
+        count = len(target.partitions)
+        partition = copy_rules.choose_partition(spec["target"], count, span.partition, None)
+        if partition is None:
+            yield f"no entry for partition .*{span.partition}"
+        elif partition >= count:
+            yield f"{name} needs at least|partition {partition} of {name}"
+        if is_elsewhere and span.partition >= count:
+            yield f"{name} needs at least"
+        if ordering == "Refuse" and target.is_compacted:
+            yield f"{name} is compacted"
+        if ordering == "Refuse" and target.has_writer:
+            yield f"{name} is being written to"
+        if ordering == "SkipSuperseded" and target.has_append_time:
+            yield f"{name} has .*LogAppendTime"
+
+
+def _copy_span(name, spec, span, in_range, target, prediction):
+    """Apply the rules in the order of "Skipping records" in docs/reference/replay-behavior.md."""
+    select, selected, failures = spec.get("select", {}), [], []
+    unevaluated = prediction.unevaluated[span] = {}
+    for record in in_range:
+        try:
+            is_excluded = spec.get("excludeReplayed") and copy_rules.is_replayed(record)
+            if not is_excluded and copy_rules.is_selected(select, record, unevaluated):
+                selected.append(record)
+        except copy_rules.ExpressionError:
+            failures.append((record.offset, "InvalidRecord"))
+    if select.get("latestPerKey"):
+        selected = copy_rules.keep_latest(selected)
+    prefix = f"{f'{SOURCE_CLUSTER}/' if span.target[0] else ''}{span.source}/{span.partition}/"
+    absent = newer = selected
+    if rule := spec.get("skipPresent"):
+        absent = newer = _drop_present(rule, selected, target.partitions[span.partition], prefix)
+    if spec.get("ordering") == "SkipSuperseded":
+        newer = [record for record in absent if not _is_superseded(record, target.partitions[span.partition])]
+    if target.is_compacted:
+        failures += [(record.offset, "WorkerFailed") for record in newer if record.key is None]
+    if failures:
+        prediction.failures[span] = failures
+    job = "/".join(["shop", name, *filter(None, [spec.get("runId")])]) if spec.get("provenance") == "Headers" else None
+    copies = prediction.copies[span] = []
+    for record in newer:
+        headers = copy_rules.change_headers(record.headers, spec.get("headers", {}), job, f"{prefix}{record.offset}")
+        partition = copy_rules.choose_partition(spec["target"], len(target.partitions), span.partition, record.key)
+        copies.append(Copy(record.offset, partition, read_content(record._replace(headers=headers), target)))
+    prediction.counts.update(
+        filtered=len(in_range) - len(selected),
+        unevaluated=len(unevaluated),
+        present=len(selected) - len(absent),
+        superseded=len(absent) - len(newer),
+        records=len(newer),
+    )
+
+
+def _drop_present(rule, records, in_target, prefix):
+    if rule["by"] == "Provenance":
+        marks = {dict(record.headers).get(copy_rules.PLACE) for record in in_target}
+        return [record for record in records if f"{prefix}{record.offset}".encode() not in marks]
+    ids = {_read_id(rule, record) for record in in_target} - {None}
+    return [record for record in records if _read_id(rule, record) not in ids]
+
+
+def _read_id(rule, record):
+    if rule["by"] == "Header":
+        return dict(record.headers).get(rule["header"])
+    try:
+        found = copy_rules.read_json(record.value, is_framed=(record.value or b"").startswith(b"\0"))
+        for name in re.findall(r"[\w-]+", rule["field"])[1:]:
+            found = found[name]
+    except ValueError, KeyError, TypeError:
+        return None
+    return found
+
+
+def _is_superseded(record, in_target):
+    times = [other.timestamp for other in in_target if other.key == record.key]
+    return record.key is not None and any(time == NO_TIMESTAMP or time >= record.timestamp for time in times)

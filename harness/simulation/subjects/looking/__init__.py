@@ -1,0 +1,10 @@
+"""A person who looks at Kafka with ``kubectl sluice``, while clients and brokers go on with their work."""
+
+from harness.simulation.subjects.looking.colleagues import Colleagues
+from harness.simulation.subjects.looking.counts import Counts
+from harness.simulation.subjects.looking.person import Person
+from harness.simulation.subjects.looking.records import Records
+from harness.simulation.subjects.looking.secret_logins import SecretLogins
+from harness.simulation.subjects.looking.traffic import Traffic
+
+LOOKING = (Traffic, Person, Records, Counts, Colleagues, SecretLogins)

@@ -1,0 +1,1 @@
+"""Certificates and certificate authorities for tests that use TLS."""

@@ -1,8 +1,0 @@
-"""The ``sluice`` command of this tree, as a process: ``python -m tests.integration.support.sluice_command …``."""
-
-from __future__ import annotations
-
-from sluice.cli.main import app
-
-if __name__ == "__main__":
-    app()
