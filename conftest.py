@@ -10,8 +10,15 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-# A failed assertion in a helper beside the tests shows its values, as an assertion in a test does.
-pytest.register_assert_rewrite("tests.unit", "tests.integration")
+# A failed assertion in one of these helpers shows its values, as an assertion in a test does.
+pytest.register_assert_rewrite(
+    "tests.unit",
+    "tests.integration",
+    "harness.integration",
+    "harness.manual",
+    "harness.simulated_engine",
+    "harness.simulation.played_kafka",
+)
 
 pytest_plugins = [
     "harness.servers.shared_brokers",

@@ -1,1 +1,1 @@
-"""The end-to-end scenarios, which test Sluice on a complete Kubernetes cluster, and the code that they need."""
+"""The end-to-end scenarios, which test Sluice on a complete Kubernetes cluster."""

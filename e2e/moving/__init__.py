@@ -1,1 +1,1 @@
-"""The parts of the scenario in which clients move from Strimzi to Sluice: the old cluster, its clients, the guide."""
+"""The parts of the scenario in which clients move from Strimzi to Sluice: the clients, their auditor and the guide."""

@@ -1,1 +1,1 @@
-"""Helpers that the end-to-end scenarios and the demo share: kubectl, Kafka clients and waiting."""
+"""Helpers that only the end-to-end scenarios use. The shared helpers are in ``harness.scenarios``."""

@@ -11,7 +11,8 @@ adds the remaining passwords to the dropped map. A node that starts reads many c
 password if one was deleted. Each rotation deletes one. This keeps the map, even if it is empty.
 
 ``DEFECTS`` lists the defects of each Kafka version, and only those are corrected.
-``python -m harness.builds.kafka_corrections FOLDER`` does it to the jars in a folder; it needs the standard library only.
+``python -m harness.builds.kafka_corrections FOLDER`` does it to the jars in a folder; it needs the standard
+library only.
 """
 
 from __future__ import annotations
@@ -88,8 +89,8 @@ def _correct_class(jar: zipfile.ZipFile, defect: Defect, version: str) -> bytes:
     except ValueError as error:
         raise RuntimeError(
             f"{defect.value} of Kafka {version} isn't the class that is known to be faulty ({error}). If Kafka has"
-            f" fixed the defect, remove {defect.name} from this version in DEFECTS in harness/builds/kafka_corrections.py."
-            " Otherwise adapt the correction"
+            f" fixed the defect, remove {defect.name} from this version in DEFECTS in"
+            " harness/builds/kafka_corrections.py. Otherwise adapt the correction"
         ) from error
 
 

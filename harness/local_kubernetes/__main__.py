@@ -1,4 +1,4 @@
-"""``python -m harness.local_kubernetes up|down|status|load|kubeconfig|binaries``: the local Kubernetes from the command line."""
+"""``python -m harness.local_kubernetes up|down|status|load|kubeconfig|binaries``: manages the local Kubernetes."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The local Kubernetes cluster with the operator installed, on which the demo and the scenarios run.
 
-``harness.local_kubernetes`` makes the Kubernetes (embedded, kind, or the one of a kubeconfig), ``hack.images`` the images; the
-operator is installed from ``helm/sluice``, as anybody would install it.
+``harness.local_kubernetes`` makes the Kubernetes (embedded, kind, or the one of a kubeconfig), ``hack.images``
+the images; the operator is installed from ``helm/sluice``, as anybody would install it.
 """
 
 from __future__ import annotations

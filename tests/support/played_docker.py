@@ -1,6 +1,7 @@
 """A ``docker`` that runs nothing and keeps its containers as files, for machines without Docker.
 
-It answers what ``harness/local_kubernetes/kind.py`` and the real kind ask. As a program, its first argument is its folder.
+It answers what ``harness/local_kubernetes/kind.py`` and the real kind ask. As a program, its first argument is its
+folder.
 """
 
 from __future__ import annotations

@@ -44,6 +44,9 @@ pathlib.Path(sys.argv[1]).write_bytes(pickle.dumps(result))
 def run_in_release(function, *arguments, commit=PREVIOUS):
     """Call a function in another process, in which ``sluice`` and ``tests`` are those of a release.
 
+    Import helpers by the names that they have in that release. Up to 0.5.0, the modules of ``harness`` were in
+    ``tests``, ``e2e`` and ``hack``.
+
     Only the function's source gets there, so it must import all that it uses. It may be async. Use built-in types for
     its arguments and its result, because an object would be rebuilt with the other side's class. The test is skipped
     in a shallow clone.

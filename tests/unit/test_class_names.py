@@ -22,7 +22,7 @@ def test_each_level_of_tests_has_one_harness() -> None:
     harness = re.compile(r"^ *class (\w*(?:World|Rig|Stage)\b|\w+(?=\([\w.]*World\b))", re.MULTILINE)
     found = [
         (file.relative_to(ROOT).as_posix(), name)
-        for folder in ("tests", "e2e")
+        for folder in ("harness", "tests", "e2e")
         for file in sorted((ROOT / folder).rglob("*.py"))
         for name in harness.findall(file.read_text(encoding="utf-8"))
     ]

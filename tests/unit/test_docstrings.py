@@ -55,7 +55,8 @@ def list_comments_and_docstrings(file: Path) -> Iterator[tokenize.TokenInfo]:
 def test_every_package_has_a_docstring() -> None:
     undescribed = [
         file.parent.relative_to(ROOT).as_posix()
-        for file in PACKAGE.rglob("__init__.py")
+        for folder in (PACKAGE, ROOT / "harness")
+        for file in folder.rglob("__init__.py")
         if not ast.get_docstring(ast.parse(file.read_text(encoding="utf-8")))
     ]
     assert undescribed == []

@@ -7,7 +7,7 @@ import pytest
 
 from harness.manual.docs import ROOT
 
-FOLDERS = ("tests", "e2e", "bench", "hack", "demo")
+FOLDERS = ("tests", "e2e", "bench", "hack", "demo", "harness")
 TEST_MODULE = re.compile(r"(tests\.|e2e\.|\.)(\w+\.|\.)*test_\w+")
 
 
@@ -53,3 +53,23 @@ def test_no_module_imports_from_a_test_module() -> None:
             if imported := list_imported_test_modules(source):
                 found[file.relative_to(ROOT).as_posix()] = imported
     assert not found, "move the shared helpers to a module whose name doesn't start with test_"
+
+
+def test_tests_import_nothing_from_e2e() -> None:
+    """import-linter checks the other directories, but it can't read ``tests``, which has no ``__init__.py`` files."""
+    found = [
+        file.relative_to(ROOT).as_posix()
+        for file in sorted((ROOT / "tests").rglob("*.py"))
+        if re.search(r"^ *(from|import) e2e\b", file.read_text(encoding="utf-8"), re.MULTILINE)
+    ]
+    assert not found, "move the shared helpers to harness"
+
+
+def test_import_linter_sees_every_module_outside_tests() -> None:
+    folders = {file.parent for folder in FOLDERS if folder != "tests" for file in (ROOT / folder).rglob("*.py")}
+    skipped = [folder.relative_to(ROOT).as_posix() for folder in folders if not (folder / "__init__.py").exists()]
+    assert not skipped, "add an __init__.py, because import-linter skips directories without one"
+
+
+def test_the_harness_contains_no_tests() -> None:
+    assert list((ROOT / "harness").rglob("test_*.py")) == []

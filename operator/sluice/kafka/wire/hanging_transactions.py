@@ -3,8 +3,8 @@
 If a transaction ends while one of its partitions has no leader, releases of Kafka 4 never write the end marker to that
 partition, but consider the transaction complete. Its records remain open there, and share the outcome of the producer's
 next transaction in that partition. Aborted records could thus be committed, and committed ones aborted. Sluice's own
-broker image corrects this (``harness/builds/kafka_corrections.py``), and workers there may not have the permission to check. This
-module is for all other Kafka clusters.
+broker image corrects this (``harness/builds/kafka_corrections.py``), and workers there may not have the permission to
+check. This module is for all other Kafka clusters.
 
 The positions show how such a transaction ended, because each records the transaction that committed it. With KIP-890,
 every transaction has its own epoch, and a worker never continues after an aborted one. So all transactions up to the
