@@ -10,10 +10,11 @@ from crc32c import crc32c
 from kafka.record.default_records import DefaultRecordBatch
 
 from harness.simulation.archive_builder import ArchivedRecord, make_batch, parse_batches
-from sluice.archive.erased_keys import erase_key, remove_erased
+from sluice.archive.erased_keys import cut_batches, erase_key, find_erased_end, remove_erased
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import DELETE_HORIZON, LOG_APPEND_TIME, TRANSACTIONAL, split_batches
 from sluice.kafka.records.compression import CODEC_NAMES
+from sluice.kafka.records.leader_epochs import epoch_of
 from sluice.plan.archive.commits import PartitionId
 
 PLACE = PartitionId("orders-id", 0)
@@ -100,3 +101,57 @@ def test_a_malformed_batch_is_refused_or_comes_out_readable(codec):
         else:
             assert len(list(split_batches(filtered, "the result"))) == 1
     assert refused
+
+
+def test_each_partition_is_erased_up_to_the_highest_end_that_it_has_itself():
+    second = PLACE._replace(partition=1)
+    erased = (erase_key("a", b"ann", {PLACE: 17}), erase_key("b", b"bob", {PLACE: 11, second: 30}))
+    assert [find_erased_end(PLACE._replace(partition=number), erased) for number in range(3)] == [17, 30, 0]
+    assert (find_erased_end(PLACE, erased[1:]), find_erased_end(PLACE, ())) == (11, 0)
+
+
+def test_a_key_that_was_erased_in_another_partition_stays_even_at_the_first_offset():
+    erased = [erase_key("a", b"ann", {PLACE._replace(partition=1): 9}), erase_key("b", b"bob", {PLACE: 9})]
+    data = memoryview(make_batch([RECORDS[0]._replace(offset=0)]))
+    assert remove_erased(data, PLACE, erased) is data
+
+
+def test_a_list_of_erased_keys_may_grow_between_two_chunks():
+    erased = [erase_key("a", b"ann", {PLACE: 11})]
+    assert find_erased_end(PLACE, erased) == 11
+    erased.append(erase_key("b", b"bob", {PLACE: 12}))
+    assert find_erased_end(PLACE, erased) == 12
+
+
+def test_the_salt_depends_only_on_the_topics_in_which_records_are_hidden():
+    other = PartitionId("clicks-id", 0)
+    assert erase_key("a", b"ann", {PLACE: 1, other: 0}).salt == erase_key("b", b"bob", {PLACE: 5}).salt
+    assert erase_key("a", b"ann", {PLACE: 1, other: 1}).salt != erase_key("b", b"bob", {PLACE: 5}).salt
+
+
+def test_batches_from_the_end_of_the_erasure_on_all_stay():
+    first, others, last = make_batch(RECORDS[:1]), make_batch(RECORDS[1:4]), make_batch(RECORDS[4:])
+    assert filter_batches(first + others + last, end=11) == others + last
+
+
+def test_only_an_erasures_own_tombstones_can_be_kept():
+    marked = ((b"sluice-erasure", b""),)
+    own = ArchivedRecord(b"ann", None, 960, marked, 19)
+    data = memoryview(make_batch([*RECORDS, ArchivedRecord(b"ann", b"5", 955, marked, 18), own]))
+    erased = [erase_key("uid", b"ann", {PLACE: 100})]
+    assert parse_batches(remove_erased(data, PLACE, erased, keeps_tombstones=True)) == [*RECORDS[1:4], own]
+    assert parse_batches(remove_erased(data, PLACE, erased)) == RECORDS[1:4]
+
+
+@pytest.mark.parametrize(("end", "kept"), [(13, 2), (14, 3), (16, 4)])
+def test_the_last_batch_is_cut_before_the_end_and_keeps_its_epoch(end, kept):
+    data = cut_batches(memoryview(make_batch(RECORDS[:1]) + make_batch(RECORDS[1:], epoch=7)), end)
+    assert parse_batches(data) == RECORDS[:kept]
+    _, last = split_batches(memoryview(data), "the result")
+    assert (last.base_offset, last.next_offset, epoch_of(last.view)) == (11, end, 7)
+
+
+def test_a_batch_without_a_record_before_the_end_still_reaches_that_end():
+    data = filter_batches(make_batch([RECORDS[0], RECORDS[3]], epoch=7))
+    (batch,) = split_batches(memoryview(cut_batches(data, 13)), "the result")
+    assert (batch.records, batch.next_offset, epoch_of(batch.view)) == (0, 13, 7)
