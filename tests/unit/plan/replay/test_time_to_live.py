@@ -27,3 +27,8 @@ REDRIVE_WITHOUT_TOPIC = {
 def test_replays_that_never_started_and_failed_rewinds_outlive_the_ttl(fields, kept):
     spec = ReplayJobSpec.model_validate({"clusterRef": {"name": "demo"}, "ttlSecondsAfterFinished": 60, **fields})
     assert {phase for phase in ENDED if outlives_ttl(spec, phase)} == kept
+
+
+def test_a_replay_without_a_ttl_has_none_to_outlive():
+    spec = ReplayJobSpec.model_validate({"clusterRef": {"name": "demo"}, **REWIND})
+    assert not any(outlives_ttl(spec, phase) for phase in ENDED)
