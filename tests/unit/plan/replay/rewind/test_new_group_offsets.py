@@ -18,6 +18,7 @@ from sluice.plan.replay.rewind.new_group_offsets import (
     PositionMove,
     TargetOffset,
     explain_refused_rewind,
+    find_deleted_records,
     find_other_clients,
     fits_direction,
     has_passed_goal,
@@ -159,7 +160,13 @@ def test_deleted_records_refuse_a_snapshot_only_where_the_group_would_be_moved_t
     name, options, saved, present, is_refused
 ):
     group = observe(500, present, snapshot=build_snapshot(200, saved, name=name))
-    assert (explain_refused_rewind(rewind({"snapshot": name}, **options), group) is not None) == is_refused
+    why = explain_refused_rewind(rewind({"snapshot": name}, **options), group)
+    assert "spec.rewind.onExpired" in why.replace(":", " ").split() if is_refused else why is None
+
+
+def test_no_goal_is_made_up_for_a_snapshot_that_is_missing():
+    with pytest.raises(LookupError, match=SCHEDULED):
+        find_deleted_records(rewind({"snapshot": SCHEDULED}), observe(500))
 
 
 # -- new offsets -------------------------------------------------------------------------------------------------------
