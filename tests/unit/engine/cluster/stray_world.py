@@ -102,3 +102,14 @@ async def reconcile(world, *, full=False, returns=False):
 
 def put_hold(world):
     return world.put("RetentionHold", "case", {"topics": ["orders"], "reason": "a lawsuit"})
+
+
+def hold_by_id(world, topic_id):
+    """A hold through another MessagingCluster for the same Kafka cluster."""
+    key = world.put(
+        "RetentionHold", "elsewhere", {"clusterRef": {"name": "other"}, "topics": ["x"], "reason": "a lawsuit"}
+    )
+    world.merge(
+        key,
+        {"status": {"topics": [{"name": "x", "topicId": topic_id, "cleanupPolicy": "delete", "overridden": False}]}},
+    )

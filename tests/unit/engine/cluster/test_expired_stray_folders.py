@@ -123,3 +123,20 @@ async def test_the_supervisor_of_an_earlier_release_reports_no_time(monkeypatch)
 async def test_a_time_that_is_no_timestamp_is_an_error(monkeypatch, value):
     with pytest.raises(SupervisorError):
         await list_with_answer(monkeypatch, maxTimestamp=value)
+
+
+@pytest.mark.parametrize(
+    ("changes", "topic_id", "policy", "is_expired"),
+    [
+        ({}, "id", " delete ", True),
+        ({}, "id", None, False),
+        ({}, "another", "delete", False),
+        ({"topic_id": ""}, "", "delete", False),
+        ({"evidence": None}, "id", "delete", False),
+    ],
+)
+def test_a_folder_expires_only_with_a_known_time_policy_and_topic_id(world, changes, topic_id, policy, is_expired):
+    leave_last_copy(world, topic_id="id")
+    folder, topic = replace(world.disks.folders[0], **changes), TopicDescription("orders", topic_id, ())
+    config = {"cleanup.policy": ConfigValue(policy, False), "retention.ms": ConfigValue(f" {HOUR_MS}", True)}
+    assert has_folder_expired(folder, topic, config, config, world.now) is is_expired

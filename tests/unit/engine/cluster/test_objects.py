@@ -116,3 +116,31 @@ async def test_nothing_that_outlives_the_cluster_looks_like_a_part_of_an_argo_ap
     for body in kept.values():
         assert "app.kubernetes.io/instance" not in body["metadata"]["labels"]
         objects.refuse_foreign(body)
+
+
+async def test_an_object_that_was_replaced_since_it_was_read_is_not_deleted(world: World) -> None:
+    objects = await load(world, make_object("Service", "demo-nodes", OURS))
+    read = objects.get("Service", "demo-nodes")
+    world.kubernetes.delete("Service", "ns", "demo-nodes")
+    world.kubernetes.put(make_object("Service", "demo-nodes"))
+    await objects.delete(read)
+    assert (world.exists(Key("Service", "ns", "demo-nodes")), objects.all("Service")) == (True, [])
+
+
+async def test_an_object_that_is_already_being_deleted_is_not_discarded_again(world: World) -> None:
+    going = make_object("Service", "going", OURS)
+    going["metadata"] |= {"deletionTimestamp": world.now.isoformat(), "finalizers": ["example.com/wait"]}
+    objects = await load(world, going, make_object("Service", "unused", OURS))
+    for body in objects.all("Service"):
+        await objects.discard(body)
+    assert list_written(world) == ["unused"]
+
+
+async def test_a_further_owner_changes_nothing_about_whose_an_object_is(world: World) -> None:
+    objects = await load(world)
+    own, inherited = make_object("Service", "a", None, "u"), make_object("Service", "b", OURS, "earlier")
+    for body in (own, inherited):
+        body["metadata"]["ownerReferences"].append({"kind": "Application", "uid": "another"})
+    objects.refuse_foreign(own)
+    with pytest.raises(WaitingError):
+        objects.refuse_foreign(inherited)

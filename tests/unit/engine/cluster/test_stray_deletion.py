@@ -9,7 +9,8 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
-from harness.simulated_engine.world import CLUSTER, World
+from harness.simulated_engine.world import CLUSTER, KilledError, World, die
+from sluice.api.node_restart import LONGEST_REQUEST, REMEMBERED_REQUESTS, hash_request
 from sluice.api.stray_deletion import (
     DELETE_STRAY_ANNOTATION,
     DELETE_STRAY_BY,
@@ -22,10 +23,12 @@ from sluice.engine.runtime import conditions
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.supervisors import SupervisorError
 from sluice.plan.cluster.node_requests.admission import review_node_requests
+from sluice.plan.cluster.node_requests.stray_deletion import read_deletion_request
 from sluice.plan.cluster.nodes.identity import ClusterIdentity
 from sluice.plan.replicas.stray_folders import StrayFolder
 from tests.unit.engine.cluster.clusters import POOL
 from tests.unit.engine.cluster.played_supervisors import PlayedSupervisors
+from tests.unit.engine.cluster.stray_world import hold_by_id
 
 IDENTITY = ClusterIdentity(
     cluster_id="c",
@@ -182,3 +185,91 @@ def test_a_damaged_request_is_rejected_or_names_only_stray_folders():
             assert all(name.endswith("-stray") and "/" not in name for name in parsed.folders)
             accepted += 1
     assert accepted
+
+
+async def test_a_request_waits_for_kafka_and_outdates_the_known_folders_only_when_it_deletes(world):
+    forgotten = []
+    request(world, FIRST)
+    cluster = await delete_requested_strays(
+        world.context, world.resource(CLUSTER), KafkaView(identity=IDENTITY), forgotten.append
+    )
+    record = cluster.status.stray_deletion
+    assert (record.state, bool(record.message), forgotten, world.events) == ("Waiting", True, [], [])
+    kafka = KafkaView(identity=IDENTITY, description=await (await world.admin()).describe_cluster())
+    record = (await delete_requested_strays(world.context, cluster, kafka, forgotten.append)).status.stray_deletion
+    assert (record.state, record.message, forgotten) == ("Deleted", None, [CLUSTER])
+
+
+async def test_the_error_of_an_earlier_attempt_is_cleared_by_each_kind_of_progress(world):
+    world.disks.at_once = 1
+    request(world, FIRST, SECOND, THIRD)
+    for state in ("Deleting", "Deleting", "Deleted"):
+        world.disks.error = SupervisorError("no answer")
+        assert "message" in await reconcile(world)
+        world.disks.error = None
+        record = await reconcile(world)
+        assert (record["state"], record.get("message")) == (state, None)
+
+
+async def test_a_deletion_whose_folders_are_gone_is_complete_even_after_its_hour(world):
+    world.disks.at_once = 1
+    request(world, FIRST, SECOND)
+    await reconcile(world)
+    world.disks.folders = []
+    world.now += timedelta(hours=2)
+    assert (await reconcile(world))["state"] == "Deleted"
+
+
+async def test_a_request_is_valid_for_exactly_an_hour_and_deletes_its_last_folder_in_one_step(world):
+    request(world, FIRST)
+    world.now += timedelta(hours=1)
+    assert (await reconcile(world))["state"] == "Deleted"
+
+
+async def test_a_request_waits_if_the_audit_log_takes_too_long(world):
+    request(world, FIRST)
+    with patch.object(world.context.audit, "write", side_effect=TimeoutError):
+        record = await reconcile(world)
+    assert (record["state"], "audit" in record["message"], len(list_left(world))) == ("Waiting", True, 3)
+
+
+@pytest.mark.parametrize(
+    "hold",
+    [
+        lambda world: hold_by_id(world, "id"),
+        lambda world: world.kafka.add_acl("User:*", "Delete", "Topic", "orders", permission="Deny"),
+    ],
+    ids=["by id", "by ACL"],
+)
+async def test_a_hold_without_an_object_of_this_cluster_ends_the_request(world, hold):
+    hold(world)
+    request(world, FIRST)
+    assert ((await reconcile(world))["state"], len(list_left(world))) == ("Refused", 3)
+
+
+async def test_an_operator_that_no_longer_leads_deletes_no_requested_folder(world):
+    world.disks.at_once = 1
+    request(world, FIRST, SECOND)
+    await reconcile(world)
+    world.context.fence = die
+    with pytest.raises(KilledError):
+        await reconcile(world)
+    assert list_left(world) == [SECOND, THIRD]
+
+
+async def test_an_operator_without_supervisors_leaves_the_request_alone(world):
+    world.context.supervisors = None
+    request(world, FIRST)
+    assert await reconcile(world) == {}
+
+
+def test_the_status_remembers_only_the_latest_requests_and_the_start_of_a_malformed_one():
+    record, values = None, [f"{number}{'x' * LONGEST_REQUEST}" for number in range(REMEMBERED_REQUESTS + 1)]
+    for value in values:
+        record = read_deletion_request(record, {DELETE_STRAY_ANNOTATION: value, DELETE_STRAY_BY: ""})
+    assert (record.handled, record.request, record.by) == (
+        list(map(hash_request, values[1:])),
+        values[-1][:LONGEST_REQUEST],
+        None,
+    )
+    assert read_deletion_request(record, {}) == record

@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
-from harness.simulated_engine.world import CLUSTER, KilledError, World, hide_disk_sizes, pause
+from harness.simulated_engine.world import CLUSTER, KilledError, World, edit_replies, hide_disk_sizes, pause
+from harness.simulation.kafka.errors import CODES
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.dynamic_config import apply_dynamic_config
@@ -19,6 +21,7 @@ from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodeDecis
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler
+from sluice.engine.topic.replication_factor import change_replica_counts
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.manifests.node import Node
 from sluice.plan.cluster.listeners.addresses import Addresses
@@ -271,3 +274,102 @@ async def test_fewer_replicas_external_clusters_and_other_tools_throttles_get_no
     await world.reconcile(grows(world, "elsewhere", MOST_AT_ONCE + 1))
     assert len(find_moves(world)) == MOST_AT_ONCE + 1
     assert throttled(world) == {f"theirs {throttles.FOLLOWERS}": "0:1"}
+
+
+async def change(world: World, **moves: list[tuple[int, ...]]) -> dict[str, Exception]:
+    """Give the partitions of these topics the listed replicas."""
+    placements = {
+        TopicPartition(name, number): to for name, wanted in moves.items() for number, to in enumerate(wanted)
+    }
+    return await change_replica_counts(world.context, world.resource(CLUSTER), await world.admin(), placements)
+
+
+def cordon(world: World, broker: int) -> None:
+    nodes = world.status(CLUSTER)["nodes"]
+    nodes[broker]["drain"] = {"state": "Moving", "cordoned": True}
+    world.merge(CLUSTER, {"status": {"nodes": nodes}})
+
+
+async def test_a_move_that_has_begun_since_the_plan_is_left_alone_and_wakes_nobody(world: World) -> None:
+    grows(world, "orders")
+    world.kafka.reassign("orders", 0, [2])
+    world.woken.clear()
+    assert await change(world, orders=[(0, 1)]) == {}
+    assert (find_moves(world), world.woken, world.asked["AlterPartitionReassignments"]) == (
+        {("orders", 0): ([2], [0])},
+        [],
+        0,
+    )
+
+
+@pytest.mark.parametrize("is_external", [False, True])
+async def test_only_a_cluster_that_sluice_runs_is_woken_and_has_a_limit_on_its_moves(
+    world: World, is_external: bool
+) -> None:
+    if is_external:
+        world.cluster(["ns"])
+    grows(world, "orders", MOST_AT_ONCE + 1)
+    world.woken.clear()
+    assert await change(world, orders=[(0, 1)] * (MOST_AT_ONCE + 1)) == {}
+    assert (len(find_moves(world)) > MOST_AT_ONCE, world.woken) == (is_external, [] if is_external else [CLUSTER])
+
+
+async def test_replicas_are_dropped_without_a_look_at_the_disks_but_not_beside_a_drained_broker(world: World) -> None:
+    for name in ("orders", "drained"):
+        world.kafka.create_topic(name, placements=[[0, 1, 2]])
+    cordon(world, 2)
+    errors = await change(world, orders=[(0, 1)], drained=[(0, 2)])
+    assert {name: type(error) for name, error in errors.items()} == {"drained": WaitingError}
+    assert [one.replicas for one in world.kafka.list_partitions()] == [[0, 1], [0, 1, 2]]
+    assert not world.asked["DescribeLogDirs"]
+
+
+async def test_a_topic_whose_throttle_is_rejected_gets_no_replicas_and_delays_no_other(world: World) -> None:
+    def reject(reply: Any, _: int) -> None:
+        for response in reply.responses:
+            if response.resource_name == "rejected":
+                response.error_code = CODES["POLICY_VIOLATION"]
+
+    for name in ("orders", "rejected"):
+        grows(world, name)
+    edit_replies(world.kafka, "IncrementalAlterConfigs", reject)
+    assert list(await change(world, orders=[(0, 1)], rejected=[(0, 1)])) == ["rejected"]
+    assert list(find_moves(world)) == [("orders", 0)]
+
+
+async def test_kafkas_rejection_of_a_move_is_the_error_of_its_topic(world: World) -> None:
+    key = grows(world, "orders", 2)
+    error = KafkaRefusedError(Reason.KAFKA_REFUSED, "a policy forbids it")
+    with patch.object(
+        await world.admin(),
+        "reassign",
+        return_value={TopicPartition("orders", 0): None, TopicPartition("orders", 1): error},
+    ):
+        assert await world.try_reconcile(key) is error
+
+
+async def test_a_topic_that_needs_no_move_is_ready_although_moves_may_not_be_listed(world: World) -> None:
+    world.kafka.create_topic("lagging", placements=[[0, 1]])
+    world.kafka.fall_behind(1)
+    key = world.put("Topic", "lagging", {"partitions": 1, "replicas": 2})
+    error = KafkaRefusedError(Reason.KAFKA_REFUSED, "not authorized")
+    with patch.object(await world.admin(), "list_reassignments", side_effect=error):
+        await world.settle(key)
+
+
+async def test_an_external_cluster_that_hides_its_disks_gets_the_replicas(world: World) -> None:
+    world.cluster(["ns"])
+    grows(world, "orders")
+    with patch.object(
+        await world.admin(), "describe_log_dirs", side_effect=KafkaRefusedError(Reason.KAFKA_REFUSED, "not authorized")
+    ):
+        assert await change(world, orders=[(0, 1)]) == {}
+    assert list(find_moves(world)) == [("orders", 0)]
+
+
+async def test_a_new_replica_goes_to_another_broker_if_the_planned_one_has_no_room(world: World) -> None:
+    grows(world, "orders")
+    half_full(world, {"orders": 100})
+    world.kafka.brokers[1].other_bytes = 990_000
+    await change(world, orders=[(0, 1)])
+    assert find_moves(world) == {("orders", 0): ([2], [])}

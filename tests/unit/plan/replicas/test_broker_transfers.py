@@ -8,16 +8,20 @@ import pytest
 
 from sluice.api.cluster import NodeStatus
 from sluice.api.failover import Failover
+from sluice.api.node_requests import DrainState, NodeDrain
 from sluice.api.placement import NewBrokers, Rebalance, Transfer
 from sluice.plan.replicas.broker_removal_and_transfers import (
     LeavingBroker,
     RemovalStep,
     away_since,
     find_gone_brokers,
+    find_removal_problem,
     needs_rebalance,
     next_removal_step,
     plan_transfers,
 )
+from sluice.plan.replicas.drains import DrainRequests
+from tests.unit.plan.replicas.placements import partitions
 
 NOW = datetime(2026, 12, 17, 12, tzinfo=UTC)
 
@@ -107,3 +111,45 @@ def test_a_topic_that_was_made_while_the_broker_stopped_isnt_lost() -> None:
     only = LeavingBroker(has_replicas=True, needed=True, stop_requested=True, runs=False, registered=True)
     assert next_removal_step(late) is RemovalStep.MOVE
     assert next_removal_step(only) is RemovalStep.REVIVE
+
+
+REFUSED = NodeDrain(state=DrainState.REFUSED)
+BEGUN = NodeDrain(state=DrainState.REFUSED, replicas=5)
+WAITING = NodeDrain(state=DrainState.WAITING)
+
+
+@pytest.mark.parametrize(
+    ("before", "requested", "transfer"),
+    [
+        pytest.param({}, WAITING, Transfer.DRAINING, id="accepted"),
+        pytest.param({"transfer": Transfer.FILLING}, WAITING, Transfer.FILLING, id="not checked yet"),
+        pytest.param({"drain": BEGUN}, BEGUN, None, id="refused after it had begun"),
+        pytest.param({"drain": BEGUN}, None, Transfer.FILLING, id="then withdrawn"),
+        pytest.param({"drain": REFUSED}, None, None, id="withdrawn before it had begun"),
+    ],
+)
+def test_a_drain_empties_a_broker_and_its_end_fills_the_broker_again(before, requested, transfer):
+    drains = DrainRequests(frozenset({1}), {1: requested}) if requested else None
+    transfers = plan_transfers([node(0), node(1).model_copy(update=before)], [1, 0, 2], [], [], None, drains=drains)
+    assert transfers == {2: Transfer.FILLING} | ({1: transfer} if transfer else {})
+
+
+def test_a_new_cluster_is_not_rebalanced() -> None:
+    assert plan_transfers([], [0, 1], [], [], None, balance=True) == {}
+
+
+def test_no_broker_is_gone_while_none_serves() -> None:
+    assert find_gone_brokers({1: "2026-01-01T00:00:00Z"}, None, timedelta(hours=1), NOW) == frozenset()
+
+
+def test_a_running_broker_with_a_leaderless_partition_is_only_emptied() -> None:
+    broker = LeavingBroker(has_replicas=True, needed=True, stop_requested=False, runs=True, registered=True)
+    assert next_removal_step(broker) is RemovalStep.MOVE
+
+
+def test_a_removal_waits_for_internal_topics_and_is_refused_for_others() -> None:
+    internal = partitions((0, 1, 2), topic="__consumer_offsets")
+    assert find_removal_problem(internal, 3, ["a"]) is None
+    assert find_removal_problem(internal, 2, ["a"]).waiting
+    problem = find_removal_problem([*internal, *partitions((0, 1, 2, 3, 4, 5, 6), (0, 1, 2))], 2, ["a"])
+    assert (problem.waiting, "7" in problem.message) == (False, True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections import Counter
 
 import pytest
@@ -74,3 +75,43 @@ def test_replicas_that_go_leave_brokers_as_even_as_their_leaders_allow(leaders: 
     share = -(-2 * len(leaders) // 3)
     assert max(load.values()) <= max(share, *(leaders.count(node) for node in range(3)))
     assert all(replicas[0] == leaders[number] for number, replicas in placed.items())
+
+
+@pytest.mark.parametrize("count", [3, 6])
+def test_added_replicas_are_shared_evenly(count: int) -> None:
+    placed = place_replicas([partition(number, 0) for number in range(count)], 2, brokers(None, None, None, None))
+    assert Counter(added for _, added in placed.values()) == dict.fromkeys([1, 2, 3], count // 3)
+
+
+def test_equally_loaded_brokers_take_turns_by_the_number_of_the_partition() -> None:
+    nodes = brokers(None, None, None, None)
+    assert [place_replicas([partition(number, 0)], 2, nodes)[number] for number in (1, 2, 3)] == [
+        (0, 1),
+        (0, 2),
+        (0, 3),
+    ]
+
+
+def test_the_busiest_broker_loses_its_replica_and_of_equal_ones_the_last() -> None:
+    nodes = brokers(None, None, None)
+    assert place_replicas([partition(0, 0, 1, 2)], 2, nodes) == {0: (0, 1)}
+    assert place_replicas([partition(0, 0, 1, 2), partition(1, 1, 0)], 2, nodes) == {0: (0, 2)}
+
+
+def test_of_several_brokers_that_are_gone_the_last_loses_its_replica() -> None:
+    assert place_replicas([partition(0, 7, 8, 9, 0)], 3, brokers("a", "b", "c")) == {0: (7, 8, 0)}
+
+
+@pytest.mark.parametrize("racks", ["abcde", "aabbc", "aaabb"])
+def test_dropping_keeps_the_most_racks_and_no_other_choice_in_a_partition_would_be_more_even(racks: str) -> None:
+    chance = random.Random(1)  # noqa: S311 - it has to be repeatable
+    for _ in range(100):
+        current = [partition(number, *chance.sample(range(5), 3)) for number in range(chance.randint(2, 9))]
+        placed = place_replicas(current, 2, brokers(*racks))
+        load = Counter(replica for replicas in placed.values() for replica in replicas)
+        for before in current:
+            leader, kept = placed[before.id]
+            [dropped] = set(before.replicas) - {leader, kept}
+            is_apart, would_be_apart = (racks[other] != racks[leader] for other in (kept, dropped))
+            assert leader == before.replicas[0]
+            assert is_apart > would_be_apart or (is_apart == would_be_apart and load[kept] - load[dropped] < 2)

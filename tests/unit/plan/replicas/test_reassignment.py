@@ -443,3 +443,25 @@ def test_two_returned_brokers_whose_records_claim_the_same_replicas_do_not_take_
             played.finish(next(iter(played.moving)))
     assert (played.moving, played.records) == ({}, {})
     assert max(Counter(played.begun).values()) <= 2
+
+
+def test_no_move_begins_and_no_throttle_is_set_while_nodes_restart() -> None:
+    played = Played({TopicPartition("orders", 0): (0, 3)}, {0, 1, 2})
+    step = plan_reassignment(replace(played.seen(), calm=False), RATE)
+    assert (step.begin, step.rates, step.remove_rates, step.moves.left) == ({}, {}, False, 1)
+
+
+def test_the_record_of_a_broker_that_has_left_is_forgotten_and_that_of_an_absent_one_is_kept() -> None:
+    place = TopicPartition("orders", 0)
+    played = Played({place: (0, 1)}, {0, 1, 2}, away={2}, records={2: {place: (0, 2)}, 3: {place: (3, 1)}})
+    assert plan_reassignment(played.seen(), RATE).forget == [3]
+
+
+def test_the_replicas_of_a_lost_broker_move_although_its_removal_is_refused() -> None:
+    placed = {
+        TopicPartition("wide", 0): (0, 1, 2),
+        TopicPartition("kept", 0): (0, 2),
+        TopicPartition("lost", 0): (0, 3),
+    }
+    step = plan_reassignment(replace(Played(placed, {0, 1}, away={3}).seen(), lost=frozenset({3})), RATE)
+    assert (step.problem.reason, [place.topic for place in step.begin]) == (Reason.SCALE_DOWN_REFUSED, ["lost"])

@@ -131,3 +131,14 @@ def test_brokers_that_cannot_be_asked_cause_a_warning_only_if_they_may_lack_room
     assert list_stray_warnings(entries, ()) == []
     assert list_stray_warnings(entries, {7}) == [entries[7].message]
     assert list_stray_warnings(entries, {1, 2, 3})[2:] == ["see status.strayFolders for broker 3"]
+
+
+def test_a_hold_on_a_longer_name_keeps_only_a_folder_whose_name_is_shortened():
+    assert judge_stray_folder(FOLDER, described(), HeldNames(names={"orders-2"})) is StrayVerdict.COMPARING
+    assert judge_stray_folder(SHORTENED, described(LONG), HeldNames(names={"orders"})) is StrayVerdict.COMPARING
+    assert judge_stray_folder(SHORTENED, described(LONG), HeldNames(names={"orders", LONG})) is StrayVerdict.HELD
+
+
+def test_only_an_error_for_its_own_topic_postpones_the_verdict_on_a_folder():
+    assert judge_stray_folder(OF_DELETED_TOPIC, StrayTopics({}, {"orders-2"}), NO_HOLD) is StrayVerdict.DELETE
+    assert judge_stray_folder(OF_DELETED_TOPIC, StrayTopics({}, {"bills", "orders"}), NO_HOLD) is StrayVerdict.UNKNOWN

@@ -14,6 +14,7 @@ from sluice.engine.cluster.step_values import UncleanElectionsView
 from sluice.journal.audit_entries import AuditRecord
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding, Broker, ClusterDescription, LeaderCandidates, TopicPartition
+from sluice.plan.times import format_time
 from tests.unit.engine.cluster.clusters import DEMO
 
 ENTRY: dict[str, Any] = {
@@ -181,3 +182,63 @@ async def test_a_refusal_writes_nothing_down(world: World, brokers: LeaderlessPa
     found = await elect(world, brokers, {**ENTRY, "abandon": []})
     assert [problem.reason for problem in found.problems] == [Reason.UNCLEAN_ELECTION_REFUSED]
     assert (found.records, found.pending, brokers.elections) == ([], False, 0)
+
+
+class LeaderlessPartitions(LeaderlessPartition):
+    """Several such partitions. Those in ``elected`` are led by broker 1."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.elected: list[TopicPartition] = []
+
+    async def describe_candidates(self, place: TopicPartition) -> LeaderCandidates:
+        self.leader = 1 if place in self.elected else None
+        return await super().describe_candidates(place)
+
+    async def elect_unclean(self, place: TopicPartition) -> None:
+        self.elected.append(place)
+
+
+@pytest.mark.usefixtures("brokers")
+async def test_each_confirmation_is_handled_whatever_becomes_of_those_before_it(world: World) -> None:
+    partitions = LeaderlessPartitions()
+    done, refused, withdrawn, new = (ENTRY | {"partition": number} for number in range(4))
+    for _ in range(2):
+        await elect(world, partitions, done)
+    assert (await elect(world, partitions, done, refused | {"abandon": []}, withdrawn, new)).pending
+    assert (await elect(world, partitions, done, new)).pending is False
+    assert partitions.elected == [("orders", 0), ("orders", 3)]
+    assert [one.partition for one in world.resource(DEMO).status.unclean_elections] == [0, 3]
+
+
+async def test_the_record_repeats_the_confirmation_also_for_the_first_epoch(
+    world: World, brokers: LeaderlessPartition
+) -> None:
+    brokers.epoch = 0
+    [record] = (await elect(world, brokers, ENTRY | {"leaderEpoch": 0})).records
+    assert (record.topic_id, record.leader_epoch, record.abandoned) == ("id", 0, [2])
+    assert record.allowed_at == format_time(world.now)
+
+
+async def test_an_election_that_was_overtaken_is_recorded_anew_if_its_confirmation_fits_again(
+    world: World, brokers: LeaderlessPartition
+) -> None:
+    await elect(world, brokers, ENTRY)
+    brokers.topic_id = "another"
+    await elect(world, brokers, ENTRY)
+    brokers.topic_id = "id"
+    assert [bool(one.overtaken) for one in (await elect(world, brokers, ENTRY)).records] == [False]
+
+
+async def test_an_election_without_a_winner_is_not_announced(world: World, brokers: LeaderlessPartition) -> None:
+    brokers.able = False
+    for _ in range(2):
+        await elect(world, brokers, ENTRY)
+    assert await world.flush_events() == []
+
+
+async def test_a_refusal_that_passes_by_itself_is_reported_as_a_wait(world: World, brokers: Any) -> None:
+    world.merge(DEMO, {"spec": {"failover": {"uncleanElection": [ENTRY]}}})
+    description = ClusterDescription(cluster_id="c", controller_id=1, brokers=(Broker(2, "h", 2),))
+    [problem] = (await run_unclean_elections(world.context, world.resource(DEMO), brokers, description)).problems
+    assert problem.waiting

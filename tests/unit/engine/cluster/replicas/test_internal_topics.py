@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
 from harness.simulated_engine.world import CLUSTER, World
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.replicas.internal_topics import InternalTopics
 from sluice.engine.topic.reconciler import TopicReconciler
+from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.plan.kafka_types import TopicPartition
 
 OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 POOL = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
@@ -82,3 +86,41 @@ async def test_a_cluster_of_one_broker_stays_as_it_is(world: World) -> None:
     assert copies(world, OFFSETS) == {1}
     assert not world.asked["AlterPartitionReassignments"]
     assert world.kafka.topics[TRANSACTIONS].config == {"min.insync.replicas": "1"}
+
+
+async def shrink(world: World, topics: InternalTopics) -> None:
+    """Broker 0 leaves."""
+    await topics.shrink(world.resource(CLUSTER), KafkaSnapshot(await world.admin()), 2, [0])
+
+
+async def test_the_minimum_falls_before_the_replicas_on_a_leaving_broker_are_dropped_once(world: World) -> None:
+    topics = InternalTopics(world.context)
+    await until_complete(world, topics)
+    world.events.clear()
+    writes = []
+    world.kafka.after_write = lambda call: writes.append(call.api)
+    for _ in range(2):
+        await shrink(world, topics)
+    assert (writes, world.reasons) == (["IncrementalAlterConfigs", "AlterPartitionReassignments"], ["Reassigning"])
+    assert {frozenset(part.replicas) for part in world.kafka.list_partitions()} == {frozenset({1, 2})}
+    assert world.kafka.topics[TRANSACTIONS].config["min.insync.replicas"] == "1"
+    await until_complete(world, topics)
+    assert copies(world, OFFSETS) == {3}, "the broker stays after all"
+
+
+async def test_a_partition_that_is_moving_is_not_shrunk(world: World) -> None:
+    for number in (0, 1):
+        world.kafka.reassign(OFFSETS, number, [0, 1, 2] if number else [0, 1])
+    world.kafka.finish_reassignments()
+    world.kafka.reassign(OFFSETS, 0, [0, 2])
+    await shrink(world, InternalTopics(world.context))
+    moving, settled, *_ = world.kafka.topics[OFFSETS].partitions
+    assert (moving.moving, settled.replicas) == (([2], [1]), [1, 2])
+
+
+async def test_a_rejected_removal_of_replicas_is_an_error(world: World) -> None:
+    topics = InternalTopics(world.context)
+    await until_complete(world, topics)
+    answers = {TopicPartition(OFFSETS, 0): None, TopicPartition(OFFSETS, 1): KafkaUnreachableError("no controller")}
+    with patch.object(await world.admin(), "reassign", return_value=answers), pytest.raises(KafkaError):
+        await shrink(world, topics)

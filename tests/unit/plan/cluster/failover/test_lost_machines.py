@@ -116,3 +116,31 @@ def test_the_doctor_names_a_volume_whose_machine_is_gone_and_where_to_read_on() 
     (found,) = diagnose_lost_volume(claim, [disk], [machine("b", ready="True")])
     assert (found.reason, found.what) == ("MachineLost", "its volume is on a, which no longer exists")
     assert found.next == "kubectl -n demo describe messagingclusters.sluice.dev kafka"
+
+
+def test_a_pod_is_not_forced_off_at_the_last_moment_of_its_grace_period():
+    assert plan_pod_removal(pod(NOW.isoformat()), machine("a", NO_POWER), NOW) is None
+
+
+def test_a_machine_that_is_ready_keeps_its_pods_and_volumes_in_spite_of_its_taint():
+    ready = machine("a", OFF, ready="True")
+    assert plan_pod_removal(pod(), ready, NOW) is None
+    assert describe_lost_machines({(HOST, "a")}, [ready]) is None
+
+
+def test_other_conditions_and_taints_of_a_machine_make_no_difference():
+    for ready, how in (("True", None), ("False", PodRemoval.DELETE)):
+        host = machine("a", "dedicated", OFF, ready=ready)
+        host["status"]["conditions"].append({"type": "DiskPressure", "status": "True"})
+        assert plan_pod_removal(pod(), host, NOW) is how
+
+
+def test_a_machine_without_conditions_or_taints_is_neither_ready_nor_lost():
+    new = {"metadata": {"labels": {HOST: "a"}}}
+    assert not takes_pods(new)
+    assert describe_lost_machines({(HOST, "a")}, [new]) is None
+
+
+def test_a_volume_that_selects_its_machine_by_a_field_is_never_lost():
+    by_field = {"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchFields": []}]}}}}
+    assert volume_machine_labels(by_field) == frozenset()

@@ -129,3 +129,11 @@ def test_whatever_happened_every_record_and_the_quorum_outlive_a_volume_that_is_
         assert len(voting) >= 3
         for one in partitions:
             assert 2 not in one.replicas or one.isr & serving
+
+
+def test_a_broker_that_is_no_controller_is_replaced_only_after_its_last_heartbeat():
+    assert isinstance(plan_lost_volume(lost(controller=False), REPLACE, [], kafka(serving=(0, 1, 2))), ReplaceLater)
+
+
+def test_the_lost_broker_is_not_counted_while_it_is_still_listed_as_in_sync():
+    assert isinstance(plan_lost_volume(lost(), REPLACE, [], kafka(partition((0, 1, 2), (0, 2)))), ReplaceLater)

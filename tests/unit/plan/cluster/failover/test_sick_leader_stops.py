@@ -16,11 +16,16 @@ from sluice.plan.cluster.failover.sick_leader_stops import (
     explain_need,
     explain_requested_start,
     plan_unasked_stop,
+    record_stop,
     track_stops,
 )
 from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState
 from sluice.plan.cluster.restarts.evictions import NO_EVICTIONS, EvictionBudget, plan_budget
 from sluice.plan.cluster.restarts.restart_gate import RestartNode, RestartWait, plan_requested_restart, plan_restart
+from sluice.plan.cluster.restarts.sick_leader_objections import (
+    list_sick_leader_objections,
+    list_unasked_stop_objections,
+)
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
 from sluice.plan.times import format_time
 
@@ -222,3 +227,114 @@ def test_the_quorum_or_a_silent_kafka_starts_the_broker() -> None:
     assert not is_needed(None)
     assert is_needed(None, down="3")
     assert is_needed(None, may_answer=False)
+
+
+EVERYBODY = {"rollback", "request", "eviction", "automatic"}
+
+
+@pytest.mark.parametrize(
+    ("other", "allowed"),
+    [
+        pytest.param(partition("213", "213"), EVERYBODY, id="a spare replica"),
+        pytest.param(partition("231", "2"), EVERYBODY, id="it isn't in sync there"),
+        pytest.param(partition("1", "1", topic="sluice-probe"), EVERYBODY, id="the probe"),
+        pytest.param(partition("21", "21"), EVERYBODY - {"automatic"}, id="no spare replica"),
+        pytest.param(replace(partition("123", "12"), adding=ids("3")), set(), id="a follower is still being added"),
+        pytest.param(replace(partition("123", "12"), staying=ids("12")), set(), id="a follower is being removed"),
+    ],
+)
+def test_the_other_partitions_of_a_sick_leader_decide_who_may_stop_it(other, allowed):
+    assert list_allowed(state(ALONE, other)) == allowed
+
+
+def test_followers_that_are_all_out_of_sync_are_no_successors():
+    assert not list_allowed(state(ALONE, partition("1234", "14"), serving="123"))
+
+
+def test_a_sick_leader_waits_for_a_node_that_is_stopping_but_not_for_itself():
+    assert not list_allowed(KAFKA, others=[node(2), node(3), replace(node(4), stopping=True)])
+    assert list_allowed(KAFKA, replace(SICK, health=NodeHealth.STARTING)) == EVERYBODY
+
+
+def test_a_sick_leader_that_is_no_controller_does_not_wait_for_the_quorum():
+    sick = replace(node(4), sick_since=ago(2))
+    kafka = state(partition("423", "4", "23"), caught_up="2")
+    assert not list_unasked_stop_objections(sick, [*map(node, (1, 2, 3)), sick], kafka)
+
+
+def test_the_probe_of_an_idle_broker_does_not_keep_a_sick_leader():
+    nodes = [SICK, node(2), node(3), replace(node(4), health=NodeHealth.STUCK, idle=True)]
+    kafka = state(ALONE, partition("214", "21", topic="sluice-probe"), serving="123")
+    assert not list_sick_leader_objections(SICK, nodes, kafka)
+    assert plan_budget(NO_EVICTIONS, nodes, kafka) == EvictionBudget(unprotected=ids("14"))
+
+
+def test_an_object_that_only_the_next_revision_lacks_does_not_prevent_an_automatic_stop():
+    assert isinstance(plan_automatic_stop(replace(SICK, lacks="a Secret is missing")), StopSickLeader)
+
+
+def test_a_sick_leader_that_would_not_start_again_is_not_evicted():
+    assert list_allowed(KAFKA, replace(SICK, present_lacks="a Secret is missing")) == {"rollback", "request"}
+
+
+def test_the_rollback_of_a_sick_leader_has_its_reason_and_the_partitions_that_pause():
+    sick = replace(SICK, why_stale="it is rolled back", reverting=True)
+    step = plan_restart([sick, *OTHERS], state(ALONE, partition("1", "1", topic="single")))
+    assert step.why == sick.why_stale
+    assert "single-0" in step.notes[0]
+
+
+def test_a_sick_leader_that_is_already_rolled_back_is_not_restarted_again():
+    assert not isinstance(plan_restart([replace(SICK, reverting=True), *OTHERS], KAFKA), RestartNode)
+
+
+def test_a_requested_restart_of_a_sick_leader_waits_while_kafka_is_silent():
+    assert isinstance(plan_requested_restart(SICK, "asked", [SICK, *OTHERS], None), RestartWait)
+
+
+@pytest.mark.parametrize("stops", [[stop(1, 62)], [stop(2, 60)]], ids=["of this broker", "of another one"])
+def test_an_earlier_stop_no_longer_counts_after_exactly_an_hour(stops):
+    assert plan_automatic_stop(stops=stops) == StopSickLeader(SICK, keeps_stopped=False)
+
+
+def test_a_leaving_broker_is_restarted_once():
+    leaving = replace(SICK, leaving=True)
+    assert plan_automatic_stop(leaving) == StopSickLeader(leaving, keeps_stopped=False)
+
+
+def test_a_sick_leader_that_this_operator_has_not_watched_is_left_alone():
+    step = plan_unasked_stop(SickLeaderPolicy.RESTART, [SICK, *OTHERS], KAFKA, (), {2: ago(9)}, NOW)
+    assert isinstance(step, LeaveSickLeader)
+
+
+@pytest.mark.parametrize("keeps_stopped", [False, True])
+def test_a_stop_is_recorded_after_the_two_latest_ones(keeps_stopped):
+    earlier = [stop(2, 300), stop(3, 200), stop(4, 100)]
+    recorded = record_stop(earlier, StopSickLeader(SICK, keeps_stopped), "old", 7, NOW)
+    assert recorded == [*earlier[1:], stop(1, 0, kept=keeps_stopped)]
+
+
+@pytest.mark.parametrize(
+    ("progress", "starts"), [(NodeRestartState.RESTARTING, True), (NodeRestartState.WITHDRAWN, False)]
+)
+def test_a_request_from_the_second_of_the_stop_starts_the_broker_unless_it_is_withdrawn(progress, starts):
+    kept = stop(1, 5, kept=True)
+    request = RequestedRestart(request="1 x", node=1, requested_at=kept.at, state=progress)
+    assert bool(explain_requested_start(kept, 7, request)) is starts
+
+
+def test_followers_have_to_be_in_sync_exactly_a_minute_after_the_stop():
+    assert is_needed(state(partition("124", "2")), minutes=1)
+
+
+def test_a_replica_that_is_being_added_does_not_stand_in_during_the_handover():
+    assert is_needed(state(replace(partition("124", "2"), adding=ids("4"))), minutes=0.5)
+
+
+def test_the_stopped_broker_does_not_count_although_it_still_looks_ready():
+    kafka = state(partition("124", "12"))
+    assert explain_need(stop(1, 5, kept=True), [node(1), *OTHERS], kafka, NOW, may_answer=True)
+
+
+def test_the_quorum_does_not_start_a_broker_that_has_no_vote():
+    assert not explain_need(stop(4, 5, kept=True), [node(1), *OTHERS], state(caught_up="2"), NOW, may_answer=True)

@@ -13,31 +13,38 @@ from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, Partition
 from sluice.plan.kafka_types import PartitionDescription, QuorumDescription, TopicDescription, TopicPartition
 
 Layout = Mapping[str, tuple[str, str]]
-"""The replicas and the in-sync replicas of topics with one partition, as digits. The first replica leads."""
+"""The replicas and the in-sync replicas of partitions such as ``b`` or ``b/1``, as digits. The first replica leads."""
 OTHERS: Layout = {"b": ("231", "231"), "c": ("312", "312")}
 A, B = TopicPartition("a", 0), TopicPartition("b", 0)
 START = datetime(2026, 3, 2, tzinfo=UTC)
 
 
 def suspects(layout: Layout, serving: str = "123", starting: Collection[int] = (), adding: str = "") -> list[Suspect]:
-    topics = []
+    """``adding``: the replicas that are being added to the topics whose names start with "a"."""
+    by_topic: dict[str, list[PartitionDescription]] = {}
     partitions = []
     for name, (replicas, isr) in layout.items():
+        topic, _, number = name.partition("/")
         described = PartitionDescription(
-            id=0, leader=int(replicas[0]), leader_epoch=1, replicas=tuple(map(int, replicas)), isr=tuple(map(int, isr))
+            id=int(number or 0),
+            leader=int(replicas[0]) if isr else None,
+            leader_epoch=1,
+            replicas=tuple(map(int, replicas)),
+            isr=tuple(map(int, isr)),
         )
-        topics.append(TopicDescription(name=name, id=name, internal=False, partitions=(described,)))
-        every, added = frozenset(described.replicas), frozenset(map(int, adding if name == "a" else ""))
+        by_topic.setdefault(topic, []).append(described)
+        every, added = frozenset(described.replicas), frozenset(map(int, adding if name.startswith("a") else ""))
         partitions.append(
             PartitionState(
-                name=TopicPartition(name, 0),
+                name=TopicPartition(topic, described.id),
                 replicas=every,
                 isr=frozenset(described.isr),
                 min_isr=2,
                 staying=every,
-                adding=added,
+                adding=added & every,
             )
         )
+    topics = [TopicDescription(name=name, id=name, partitions=tuple(parts)) for name, parts in by_topic.items()]
     kafka = KafkaState(frozenset(map(int, serving)), QuorumDescription(1, 1, 1, (), ()), partitions)
     return find_suspects(topics, kafka, starting)
 
@@ -157,3 +164,76 @@ def test_without_the_probe_two_followers_need_no_witness() -> None:
     assert is_sick(both, idle, was_sick=False, has_probe=False)
     assert not is_sick(both, idle, was_sick=False, has_probe=True)
     assert not is_sick(SUSPECT, idle, was_sick=False, has_probe=False)
+
+
+def test_a_partition_without_a_leader_says_nothing_about_a_follower():
+    [suspect] = suspects({"a": ("13", "1"), "b/0": ("43", ""), "b/1": ("23", "23")})
+    assert suspect.witnesses == {3: [TopicPartition("b", 1)]}
+
+
+def test_a_follower_does_not_lag_where_its_replica_is_being_added():
+    layout = {"c": ("13", "1"), "a": ("243", "24"), "b": ("23", "23")}
+    assert not suspects(layout, serving="1234")
+    assert [one.broker for one in suspects(layout, serving="1234", adding="3")] == [1]
+
+
+def test_a_partition_of_the_suspect_is_no_witness():
+    [suspect] = suspects({"a": ("13", "1"), "idle": ("13", "13"), "b": ("23", "23")})
+    assert suspect.witnesses == {3: [B]}
+
+
+def test_a_leader_is_not_suspected_if_one_of_its_followers_lags_everywhere():
+    assert not suspects({"a": ("123", "1"), "b": ("423", "42")}, serving="1234")
+
+
+def test_kafkas_own_topics_are_sampled_last_and_witnesses_come_from_different_topics():
+    witnesses = dict.fromkeys(["__consumer_offsets", "b/0", "b/1", "c/0"], ("23", "23"))
+    [suspect] = suspects({"__transaction_state": ("13", "1"), "a": ("13", "1"), **witnesses})
+    assert list(map(str, suspect.sampled)) == ["a-0", "__transaction_state-0"]
+    assert list(map(str, suspect.witnesses[3])) == ["b-0", "c-0", "b-1", "__consumer_offsets-0"]
+
+
+@pytest.mark.parametrize(
+    ("later", "expected"),
+    [
+        pytest.param([sample(5, 110, 50, 8)], True, id="five seconds without a record"),
+        pytest.param([sample(6, 110, 51, 8)], False, id="a single record"),
+        pytest.param([sample(25, 150, 70, 8)], True, id="the lag has grown for 25 seconds"),
+        pytest.param([sample(24, 150, 70, 8)], False, id="the lag has grown for 24 seconds"),
+        pytest.param([sample(1, 100, 50, 7), sample(2, 100, 50, 7), sample(6, 100, 50, 8)], True, id="the last counts"),
+        pytest.param([sample(1, 110, 55, 8), sample(2, 120, 56, 8), sample(30, 120, 99, 8)], False, id="a late start"),
+        pytest.param([sample(20, 100, 90, 8), sample(30, None, 95, 8)], False, id="the leader misses one sample"),
+        pytest.param([sample(6, 100, 50, 8), sample(9, 100, None, 8)], True, id="the follower misses one sample"),
+    ],
+)
+def test_a_follower_is_judged_by_its_first_and_last_answers(later, expected):
+    assert is_sick(SUSPECT, [sample(0, 100, 50, 7), *later], was_sick=False, has_probe=True) is expected
+
+
+@pytest.mark.parametrize(("copied", "remains_sick"), [(50, True), (51, False)])
+def test_a_follower_catches_up_only_if_it_needs_less_than_a_day(copied, remains_sick):
+    samples = [sample(0, 150, 0, 7), sample(12 * 3600, 150, copied, 7)]
+    assert is_sick(SUSPECT, samples, was_sick=True, has_probe=True) is remains_sick
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [{"log_ends": {1: {A: 100}, 2: {B: 50}}}, {"log_ends": {}}, {"watermarks": {2: {}}}, {"watermarks": {}}],
+    ids=["other partitions", "no log ends", "no witness answers", "other followers"],
+)
+def test_offsets_that_cannot_be_compared_make_no_leader_sick(changes):
+    samples = [sample(0, 100, 50, 7), replace(sample(6, 100, 50, 8), **changes)]
+    assert not is_sick(SUSPECT, samples, was_sick=False, has_probe=True)
+
+
+@pytest.mark.parametrize("was_sick", [False, True])
+@pytest.mark.parametrize(("teams", "expected"), [([{2}, {3}], True), ([{2, 3}], False)])
+def test_a_leader_is_sick_if_all_followers_of_one_partition_are_left_behind(teams, expected, was_sick):
+    suspect = replace(SUSPECT, witnesses={2: [B], 3: [B]}, teams=list(map(frozenset, teams)))
+    latest = replace(sample(6, 100, 50, 8), log_ends={1: {A: 100}, 2: {A: 50}, 3: {A: 90}})
+    assert is_sick(suspect, [sample(0, 100, 50, 7), latest], was_sick=was_sick, has_probe=True) is expected
+
+
+def test_without_the_probe_one_pair_of_followers_is_enough():
+    suspect = replace(SUSPECT, witnesses={2: [B], 3: [B]}, teams=[frozenset({2}), frozenset({2, 3})])
+    assert is_sick(suspect, [sample(0, 100, 50, 7), sample(6, 100, 50, 7)], was_sick=False, has_probe=False)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -147,3 +148,22 @@ def test_it_is_told_with_what_is_lost_and_why() -> None:
         "an unclean election made broker 1 the leader of orders-0; records that only broker 3 had are "
         "lost. Reason given for allowing it: so"
     )
+
+
+@pytest.mark.parametrize(
+    ("seen", "serving", "waits"),
+    [
+        pytest.param(None, ALIVE, False, id="no partition"),
+        pytest.param(replace(GONE, leader=2), ALIVE, False, id="a leader"),
+        pytest.param(GONE, {3}, True, id="an in-sync replica is back"),
+        pytest.param(replace(GONE, eligible=(2,)), ALIVE, True, id="an eligible replica is back"),
+        pytest.param(GONE, {0}, True, id="no replica runs"),
+    ],
+)
+def test_a_refusal_waits_only_if_it_can_pass_without_a_change_of_the_spec(seen, serving, waits):
+    assert decide_unclean_election(confirmation(**EXACT), seen, serving).waits is waits
+
+
+def test_only_brokers_that_are_down_and_have_all_records_count_as_abandoned():
+    generous = confirmation(**EXACT | {"abandon": [1, 2, 3]})
+    assert decide_unclean_election(generous, replace(GONE, last_known=(2,)), ALIVE) == ElectionAllowed(frozenset({3}))

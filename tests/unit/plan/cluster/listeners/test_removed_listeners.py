@@ -4,9 +4,16 @@ import pytest
 
 from sluice.api.cluster import ListenerStatus
 from sluice.api.listener import Listener
+from sluice.manifests import labels
 from sluice.plan.cluster.listeners.addresses import Addresses
 from sluice.plan.cluster.listeners.listener_changes import warn_of_listener_changes
-from sluice.plan.cluster.listeners.removed_listeners import RemovedListener, list_listener_statuses, list_successors
+from sluice.plan.cluster.listeners.removed_listeners import (
+    RemovedListener,
+    has_address,
+    list_broker_templates,
+    list_listener_statuses,
+    list_successors,
+)
 
 INSIDE = {"name": "old", "port": 9093}
 NODE_PORTS = INSIDE | {"type": "NodePort", "advertisedHost": "nodes.example.com", "nodePorts": {"0": 30100}}
@@ -65,3 +72,27 @@ def test_admission_warns_where_clients_lose_an_address(old, new, warning):
 def test_admission_is_silent_where_the_old_addresses_keep_working():
     assert not list_warnings(INSIDE, INSIDE | {"port": 9094})
     assert not list_warnings(NODE_PORTS, NODE_PORTS | {"nodePorts": {"0": 30100, "1": 30101}})
+
+
+@pytest.mark.parametrize(
+    ("listener", "address", "expected"),
+    [
+        (NODE_PORTS, "[::1]:30100", True),
+        (ROUTED, "k.example.com:443", True),
+        (ROUTED, "k-1.example.com:443", False),
+        (INSIDE | {"type": "LoadBalancer", "advertisedHost": "b-{nodeId}.example.com"}, "b-0.example.com:9093", True),
+        (INSIDE | {"type": "LoadBalancer", "advertisedHost": "b-{nodeId}.example.com"}, "b-1.example.com:9093", False),
+    ],
+)
+def test_a_listener_has_its_bootstrap_host_and_the_addresses_of_existing_brokers(listener, address, expected):
+    assert has_address(Listener.model_validate(listener), address, [0]) is expected
+
+
+def test_one_shared_address_makes_a_successor():
+    removed = RemovedListener("old", frozenset({9093}), {"a": "k-0.example.com:443", "b": "other.example.com:443"})
+    assert list_successors([Listener.model_validate(ROUTED | {"name": "new"})], [removed], [0]) == {"new"}
+
+
+def test_the_ports_of_controllers_keep_no_listener():
+    broker, controller = ({"metadata": {"labels": {role: "true"}}} for role in (labels.BROKER, labels.CONTROLLER))
+    assert list_broker_templates([controller, broker]) == [broker]

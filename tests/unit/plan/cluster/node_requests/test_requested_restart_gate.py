@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.cluster.nodes.node_and_kafka_state import NodeHealth
 from sluice.plan.cluster.restarts.restart_gate import RestartNode, RestartWait, plan_requested_restart
-from tests.unit.plan.cluster.node_states import kafka, node, partition, quorum
+from tests.unit.plan.cluster.node_states import away, kafka, node, partition, quorum
 
 ALL = {0, 1, 2}
 
@@ -107,4 +108,60 @@ DOWN = NodeHealth.STARTING
     ],
 )
 def test_while_kafka_is_silent_a_node_restarts_only_if_no_answer_could_forbid_it(nodes, number, restarts):
+    assert isinstance(decide(number, nodes, None), RestartNode) is restarts
+
+
+def test_only_a_wait_that_needs_a_repair_is_blocked():
+    nodes = make_nodes()
+    assert decide(0, nodes, None).blocked
+    assert decide(0, nodes, kafka(partition("orders", ALL, {0, 1}))).blocked
+    assert decide(0, make_nodes(n1=DOWN), kafka()).blocked
+    assert not decide(0, [replace(nodes[0], recovering=True), *nodes[1:]], kafka()).blocked
+
+
+def test_a_working_node_waits_for_no_idle_broker_unless_two_were_lost_in_restarts():
+    state = kafka(partition(PROBE_TOPIC, {0, 1, 3}, {0, 1}))
+    assert isinstance(decide(0, [*make_nodes(), away(3), away(4)], state), RestartNode)
+    assert decide(0, [*make_nodes(), away(3, restarting=True), away(4, restarting=True)], state).blocked
+
+
+def test_the_given_state_of_the_node_replaces_the_one_in_the_list():
+    nodes = make_nodes(n0=DOWN)
+    assert isinstance(plan_requested_restart(make_nodes()[0], "requested", nodes, kafka()), RestartNode)
+
+
+@pytest.mark.parametrize(("behind", "restarts"), [(frozenset({2}), True), (frozenset(), False)])
+def test_a_dedicated_controller_is_down_only_if_it_has_fallen_behind(behind, restarts):
+    nodes = make_nodes("cb", "cb", "c", "b", n3=DOWN)
+    assert isinstance(decide(2, nodes, kafka(brokers=2, seen=quorum(behind=behind))), RestartNode) is restarts
+
+
+def test_a_node_with_an_expired_certificate_restarts_while_kafka_is_silent():
+    first, *others = make_nodes()
+    assert isinstance(decide(0, [replace(first, certificate_expired=True), *others], None), RestartNode)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "number", "is_noted"),
+    [
+        (make_nodes("cb", "cb", "b"), 0, True),
+        (make_nodes("cb", "cb", "b"), 2, False),
+        (make_nodes("cb", "cb", "b", n0=DOWN), 0, False),
+    ],
+)
+def test_the_outage_of_a_small_quorum_is_noted_only_for_a_working_controller(nodes, number, is_noted):
+    assert bool(decide(number, nodes, kafka(seen=quorum(2))).notes) is is_noted
+
+
+@pytest.mark.parametrize(
+    ("nodes", "number", "restarts"),
+    [
+        (make_nodes("cb", "b"), 0, False),
+        (make_nodes("cb", "b", n1=DOWN), 0, False),
+        (make_nodes("c", "b", "b", n2=DOWN), 1, False),
+        (make_nodes("c", "b", n0=DOWN), 1, True),
+        (make_nodes("c", "c", "b", "b", n3=DOWN), 0, False),
+    ],
+)
+def test_while_kafka_is_silent_a_broker_waits_for_any_other_broker_but_not_for_controllers(nodes, number, restarts):
     assert isinstance(decide(number, nodes, None), RestartNode) is restarts

@@ -166,3 +166,97 @@ def test_hung_brokers_may_be_evicted_and_stay_out_of_the_budget_until_they_are_b
 def test_a_hung_broker_that_votes_may_be_evicted_only_if_the_quorum_can_spare_it(behind, budget) -> None:
     nodes = [*NODES[:2], replace(NODES[2], hung=True)]
     assert plan_budget(NO_EVICTIONS, nodes, kafka(brokers=2, seen=quorum(behind=behind))) == budget
+
+
+STUCK = replace(STARTING, health=NodeHealth.STUCK)
+OPEN_BESIDE_3 = EvictionBudget(is_open=True, unprotected=frozenset({3}))
+
+
+@pytest.mark.parametrize(
+    ("budget", "other", "allows_more"),
+    [
+        (OPEN, NO_EVICTIONS, True),
+        (OPEN, only(1), True),
+        (only(1), OPEN, True),
+        (only(1), only(2), True),
+        (OPEN, OPEN, False),
+        (only(1), only(1), False),
+        (only(1), only(1, 2), False),
+        (NO_EVICTIONS, OPEN, False),
+    ],
+)
+def test_a_budget_is_looser_if_it_opens_or_leaves_out_another_node(budget, other, allows_more):
+    assert budget.allows_more_than(other) is allows_more
+
+
+def test_a_budget_without_known_nodes_closes():
+    assert tighten_budget(OPEN, []) == NO_EVICTIONS
+
+
+def test_a_node_that_is_down_remains_left_out_when_another_one_goes_down():
+    nodes = [*NODES[:2], replace(NODES[2], health=NodeHealth.STARTING), STUCK]
+    assert tighten_budget(OPEN_BESIDE_3, nodes) == tighten_budget(only(1, 3), nodes) == only(3)
+
+
+def test_a_ready_node_remains_left_out_together_with_one_that_is_down():
+    assert tighten_budget(only(1, 3), [*NODES, STUCK]) == only(1, 3)
+
+
+@pytest.mark.parametrize("cause", [{"volume_deleting": True}, {"present_lacks": "its Secret is missing"}])
+def test_an_idle_node_that_would_not_come_back_leaves_the_budget_open(cause):
+    nodes = [*NODES, away(3, **cause)]
+    assert tighten_budget(OPEN_BESIDE_3, nodes) == plan_budget(OPEN_BESIDE_3, nodes, None) == OPEN_BESIDE_3
+
+
+def test_while_a_node_is_about_to_go_down_only_unused_nodes_may_be_evicted():
+    assert plan_budget(OPEN, NODES, None, busy=True) == NO_EVICTIONS
+    assert plan_budget(OPEN, [*NODES, away(3)], kafka(), busy=True) == only(3)
+
+
+def test_a_budget_of_only_idle_nodes_is_closed():
+    assert plan_budget(OPEN, [away(3), away(4)], kafka()) == only(3, 4)
+
+
+def test_an_idle_node_is_left_out_although_it_is_only_starting_and_protected_once_it_works():
+    assert plan_budget(OPEN, [*NODES, replace(STARTING, idle=True)], kafka()) == OPEN_BESIDE_3
+    assert plan_budget(OPEN, [*NODES, replace(STARTING, idle=True, health=NodeHealth.READY)], kafka()) == OPEN
+
+
+def test_a_lagging_node_is_left_out_together_with_the_idle_ones():
+    state = kafka(partition("orders", {0, 1, 2}, {0, 1}))
+    assert plan_budget(OPEN, [*NODES, away(3)], state) == only(2, 3)
+
+
+def test_a_drain_gets_no_turn_of_its_own_unless_a_node_is_pinned():
+    nodes = [*NODES, node(3, stale=False, roles="b")]
+    joining = kafka(brokers=4, seen=quorum(2, behind=frozenset({1})))
+    assert plan_budget(NO_EVICTIONS, nodes, joining, waiting=nodes[3:]) == NO_EVICTIONS
+
+
+def test_a_lagging_node_goes_before_the_node_of_a_drain():
+    nodes = [*NODES, node(3, stale=False, roles="b"), replace(node(4, stale=False, roles="b"), volume_deleting=True)]
+    state = kafka(partition("orders", {0, 1, 2}, {0, 1}), brokers=5)
+    assert plan_budget(NO_EVICTIONS, nodes, state, waiting=[nodes[3]]) == only(2)
+
+
+def test_of_two_broken_nodes_that_kafka_still_uses_none_may_be_evicted():
+    nodes = [*NODES, STUCK, replace(STUCK, id=4)]
+    assert plan_budget(NO_EVICTIONS, nodes, kafka(brokers=5)) == NO_EVICTIONS
+    assert plan_budget(NO_EVICTIONS, nodes[:4], kafka(brokers=4)) == only(3)
+    assert plan_budget(NO_EVICTIONS, [*NODES, STARTING], kafka(brokers=4)) == NO_EVICTIONS
+
+
+def test_a_node_that_works_again_is_not_broken_although_it_was_overdue():
+    assert plan_budget(NO_EVICTIONS, [replace(NODES[0], overdue=True), *NODES[1:], STUCK], None) == only(3)
+
+
+@pytest.mark.parametrize(
+    ("ready", "unready", "are_protected"),
+    [(0, 1, False), (1, 1, False), (1, 2, True), (2, 2, True), (3, 2, False), (2, 3, True)],
+)
+def test_overdue_controllers_are_protected_only_while_they_may_be_waiting_for_each_other(ready, unready, are_protected):
+    overdue = [replace(node(id_, health=NodeHealth.STARTING), overdue=True) for id_ in range(unready)]
+    working = [node(10 + id_) for id_ in range(ready)]
+    brokers = [replace(STARTING, id=20, overdue=True), node(21, roles="b"), node(22, roles="b")]
+    budget = plan_budget(NO_EVICTIONS, [*overdue, *working, *brokers], None)
+    assert budget == only(20, *(() if are_protected else range(unready)))

@@ -393,3 +393,106 @@ def test_a_broken_node_that_still_serves_waits_until_kafka_has_noticed_an_evicti
     evicted = dataclasses.replace(node(2, stale=False, health=NodeHealth.STARTING), stopping=True)
     step = plan_restart([node(0, stale=False), expired, evicted], kafka(partition("orders", {0, 1, 2})))
     assert step.why == ["node-2 is stopping, and Kafka hasn't detected that yet"]
+
+
+def list_order(nodes, state):
+    """The ids in the order of their restarts."""
+    order = []
+    while isinstance(step := plan_restart(nodes, state), RestartNode):
+        order.append(step.node.id)
+        nodes = [
+            node(one.id, stale=False, roles="c" * one.controller + "b" * one.broker) if one == step.node else one
+            for one in nodes
+        ]
+    return order
+
+
+@pytest.mark.parametrize("health", [NodeHealth.READY, NodeHealth.STUCK])
+def test_controllers_go_first_then_brokers_by_their_rank_and_last_those_that_give_their_replicas_away(health):
+    changes = [{}, {"leaving": True}, {"drained": True}, {}, {"canary_rank": 1}, {}, {"controller": True}]
+    nodes = [dataclasses.replace(node(id_, health=health, roles="b"), **own) for id_, own in enumerate(changes)]
+    assert list_order(nodes[::-1], kafka(brokers=7)) == [6, 4, 0, 3, 5, 1, 2]
+
+
+def test_of_unregistered_brokers_the_active_controller_is_last():
+    assert list_order([node(0), node(1), node(2, stale=False)], KafkaState(frozenset({2}), quorum(), [])) == [1, 0]
+
+
+def test_the_active_controller_goes_before_the_brokers_even_if_it_has_to_wait():
+    nodes = [node(0), node(1, stale=False), node(2, stale=False), node(3, roles="b")]
+    assert list_order(nodes, kafka(brokers=4)) == [0, 3]
+    assert list_order(nodes, kafka(brokers=4, seen=quorum(behind=frozenset({1})))) == []
+
+
+def test_a_dedicated_controller_is_not_taken_for_an_unregistered_broker():
+    nodes = [node(0, roles="b"), *(node(id_, stale=False, roles="c") for id_ in (1, 2)), node(3, roles="c")]
+    assert list_order(nodes, KafkaState(frozenset(), quorum(4, leader=1), [])) == [0]
+
+
+def test_a_working_node_restarts_with_its_own_reason():
+    assert plan_restart([node(0)], kafka()) == RestartNode(node(0), node(0).why_stale, [])
+
+
+def test_each_node_is_checked_once_and_a_lagging_one_also_after_one_that_had_its_turn():
+    nodes = [node(0), dataclasses.replace(node(1), volume_deleting=True), node(2, stale=False), node(3, roles="b")]
+    state = kafka(partition("orders", {0, 1, 2}, {0, 2}), partition("prices", {0, 2, 3}, {0, 2}), brokers=4)
+    assert plan_restart(nodes, state).node.id == 3
+    wait = plan_restart([*nodes[:3], node(3, stale=False, roles="b")], state)
+    assert (len(wait.why), wait.blocked) == (1, True)
+
+
+def test_a_wait_for_broken_nodes_has_the_objections_to_each():
+    nodes = [dataclasses.replace(node(id_, health=NodeHealth.STUCK), volume_deleting=True) for id_ in (0, 1)]
+    assert plan_restart([*nodes, node(2)], kafka()) == RestartWait([one.why_not_restart for one in nodes], blocked=True)
+
+
+def test_a_broken_node_restarts_although_others_are_unregistered_and_with_notes_on_its_partitions():
+    nodes = [node(0, health=NodeHealth.STUCK), node(1, stale=False), node(2, stale=False)]
+    step = plan_restart(nodes, kafka(partition("single", {0}), brokers=2))
+    assert "single-0" in step.notes[0]
+
+
+def test_a_broken_node_without_a_known_cause_has_one_in_its_reason():
+    step = plan_restart([dataclasses.replace(node(0, health=NodeHealth.STUCK), trouble="")], None)
+    assert not step.why.endswith("()")
+
+
+@pytest.mark.parametrize(("changes", "restarts"), [({}, False), ({"idle": True}, True), ({"leaving": True}, True)])
+def test_a_stuck_node_that_is_idle_or_leaving_does_not_discredit_the_new_revision(changes, restarts):
+    stuck = dataclasses.replace(node(3, stale=False, health=NodeHealth.STUCK, roles="b"), **changes)
+    nodes = [node(0), node(1), node(2, health=NodeHealth.STUCK), stuck]
+    assert isinstance(plan_restart(nodes, kafka()), RestartNode) is restarts
+
+
+def test_beside_a_stuck_node_only_the_broken_nodes_that_are_rolled_back_restart():
+    nodes = [node(id_, stale=id_ != 0, health=NodeHealth.STUCK) for id_ in range(3)]
+    assert plan_restart(nodes, kafka(), back={2}).node.id == 2
+
+
+def test_working_nodes_wait_if_any_broken_node_that_cannot_restart_is_in_use():
+    idle = away(3, why_stale="its image", volume_deleting=True)
+    expired = dataclasses.replace(node(2), certificate_expired=True, volume_deleting=True)
+    assert isinstance(plan_restart([node(0), node(1), expired, idle], kafka()), RestartWait)
+    current = [node(id_, stale=False) for id_ in range(3)]
+    assert plan_restart([*current, idle], kafka()) == RestartWait([idle.why_not_restart], blocked=True)
+
+
+def test_a_wait_is_blocked_if_any_unready_node_is_stuck():
+    unready = [node(1, stale=False, health=NodeHealth.STARTING), node(2, stale=False, health=NodeHealth.STUCK)]
+    assert plan_restart([node(0), *unready], kafka()).blocked
+
+
+@pytest.mark.parametrize(
+    ("second", "goes_on"),
+    [
+        (away(4, restarting=True), False),
+        (away(4), True),
+        (away(4, restarting=True, leaving=True), True),
+        (dataclasses.replace(node(4, stale=False, roles="b"), restarting=True), True),
+    ],
+    ids=["lost in its restart", "lost before", "leaving", "back"],
+)
+def test_a_rolling_restart_stops_after_two_nodes_have_not_come_back(second, goes_on):
+    nodes = [*map(node, range(3)), away(3, restarting=True), second]
+    step = plan_restart(nodes, KafkaState(frozenset({0, 1, 2} if second.idle else {0, 1, 2, 4}), quorum(), []))
+    assert isinstance(step, RestartNode) if goes_on else step.blocked
