@@ -239,3 +239,24 @@ async def test_a_thread_count_that_leaves_the_spec_halfway_is_warned_of_and_the_
 )
 def test_values_are_compared_by_what_they_mean(stored: str, in_effect: str | None, same: bool) -> None:
     assert is_same_value(ConfigValue(stored, True), ConfigValue(in_effect, False)) is same
+
+
+async def test_the_result_has_the_throttle_rates_and_the_cordons_that_kafka_has(world: World) -> None:
+    rate = {"leader.replication.throttled.rate": "1000"}
+    world.kafka.set_broker_config(rate)
+    world.kafka.set_broker_config({"cordoned.log.dirs": "*"}, 1)
+    result = await apply_config(world, {})
+    assert result.rates == rate
+    assert result.cordons != ConfigResult(rates={}, problems=[]).cordons
+
+
+async def test_the_defaults_of_retention_are_changed_together_or_not_at_all(world: World) -> None:
+    config = {"log.retention.ms": "-1", "log.retention.bytes": "much"}
+    assert len((await apply_config(world, config)).problems) == 1
+    assert world.kafka.default_config == OURS
+    assert (world.events, world.read_audit()) == ([], [])
+
+
+async def test_a_longer_default_is_neither_audited_nor_announced(world: World) -> None:
+    assert "log.retention.ms" in (await apply_config(world, {"log.retention.ms": "-1"})).changed
+    assert (world.events, world.read_audit()) == ([], [])
