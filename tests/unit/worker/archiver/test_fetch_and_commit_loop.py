@@ -1,0 +1,342 @@
+"""A writer's session against a broker whose answers the test chooses: when it fetches and commits, and how it ends."""
+
+import asyncio
+from collections import defaultdict
+from dataclasses import replace
+from itertools import pairwise
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from harness.simulation.bucket import MemoryBucket
+from sluice.archive.store.interface import read_clock_ms
+from sluice.archive.transfer_window import TransferWindow
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd
+from sluice.kafka.wire.fetch_loop import OFFSET_OUT_OF_RANGE
+from sluice.kafka.wire.fetch_produce import FetchedPartition
+from sluice.plan.archive.commits import ArchivePosition, Gap, GapCause, KeyId, PartitionId, RestorePoint, TopicAtPoint
+from sluice.plan.archive.repairs import Repair
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
+from sluice.plan.topic_partition import TopicPartition
+from sluice.worker.archiver import fetch_and_commit_loop
+from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
+from sluice.worker.archiver.fetch_and_commit_loop import WriterSession
+from sluice.worker.archiver.kafka_metadata_polling import SurveyedPartition, WriterSurvey
+from sluice.worker.archiver.next_commit_state import RepairProgress
+from sluice.worker.archiver.open_transaction_restore_points import PointHistory
+from sluice.worker.archiver.pack_upload_and_fencing import PackUploads, WriterChain
+from sluice.worker.assignment import KafkaAccess
+from tests.support.archive_writer import ARCHIVE_ID, INDEX_KEYS, WrittenArchive, begin_timeline
+from tests.unit.worker.target_kafka import write_records
+from tests.unit.worker.virtual_time import in_virtual_time, start_stopwatch
+
+TOPIC_ID, EPOCH, NOT_LEADER = "AAAAAAAAAAAAAAAAAAAAAQ", 3, 6
+PLACE, NAME = PartitionId(TOPIC_ID, 0), TopicPartition("orders", 0)
+AT_TEN = ArchivePosition(10, EPOCH)
+WITH_FULL_COPY = ArchivePosition(10, EPOCH, 0, 6, 6)
+
+
+def records(*bounds):
+    """An answer with a batch between each two offsets."""
+    data = bytearray()
+    for first, end in pairwise(bounds):
+        view = write_records(end - first)
+        view[:8], view[12:16] = first.to_bytes(8), EPOCH.to_bytes(4)
+        data += view
+    return {"records": memoryview(data)}
+
+
+class Stage:
+    """A session that commits every 10 s, and plays its broker. Times are seconds since the start of the session.
+
+    ``answers`` has the fields of the next responses for each offset. With None, a response leaves out the partition.
+    """
+
+    settings = None
+
+    def __init__(self, monkeypatch):
+        self.bucket, self.answers, self.start_offset, self.end = MemoryBucket(), defaultdict(list), 2, 10
+        self.fetches, self.surveys, self.commits, self.group_offsets = [], [], [], []
+        self.points, self.failure, self.stable_end, self.repairs, self.is_readable = 0, None, -1, {}, True
+        self.tails, self.is_only_compacted = AsyncMock(), AsyncMock(return_value=False)
+        self.tails.copy.return_value = []
+        connection = SimpleNamespace(closed=False, close=lambda: None)
+        monkeypatch.setattr(fetch_and_commit_loop, "Connection", AsyncMock(**{"open.return_value": connection}))
+        monkeypatch.setattr(fetch_and_commit_loop, "fetch_partitions", self._fetch)
+        monkeypatch.setattr(fetch_and_commit_loop, "is_only_compacted", self.is_only_compacted)
+        monkeypatch.setattr(fetch_and_commit_loop, "TailCopy", lambda *_: self.tails)
+
+    async def start(self, position=AT_TEN):
+        store = self.bucket.open()
+        assignment = WriterAssignment(
+            name="main",
+            kafka=KafkaAccess(()),
+            kafka_id="east",
+            group="group",
+            archive_id=ARCHIVE_ID,
+            timeline=1,
+            url=store.url,
+            keep_seconds=10**7,
+            commit_seconds=10,
+        )
+        await begin_timeline(store, 1, "east")
+        self.chain = chain = WriterChain(assignment, "writer")
+        chain.use_keys(INDEX_KEYS)
+        await chain.fence(store, 0)
+        self.names = {TOPIC_ID: "orders"}
+        position = position._replace(caught_up_ms=read_clock_ms())
+        await chain.commit(replace(chain.head, names=self.names, positions={PLACE: position}))
+        packs = PackUploads(store, ARCHIVE_ID, tuple, chain.clock, TransferWindow(1000))
+        self.session = WriterSession(assignment, chain, packs, PointHistory(), {}, self, lambda: None, self._topics)
+        self.now = start_stopwatch()
+        self.task = asyncio.create_task(self.session.run(lambda: self.commits.append(self.now())))
+
+    async def run_until(self, seconds):
+        await asyncio.sleep(seconds - self.now())
+        if self.task.done():
+            self.task.result()
+
+    async def read_commits(self):
+        """The commits of the session."""
+        return (await WrittenArchive(self.bucket.open()).refresh()).commits[2:]
+
+    def _topics(self):
+        keys = {KeyId(TOPIC_ID, format_key_day(read_clock_ms())): bytes(32)}
+        return WriterTopics(names=self.names, keys=keys, repairs=self.repairs)
+
+    async def survey(self, _assignment, topics, time_ms, *, with_point):
+        self.surveys.append(self.now())
+        if self.failure is not None:
+            raise self.failure
+        found = WriterSurvey(time_ms=time_ms)
+        if self.is_readable and topics.names:
+            found.partitions[PLACE] = SurveyedPartition(("broker", 1), self.start_offset, self.end, EPOCH, False, 10**9)
+        if with_point and self.points:
+            self.points -= 1
+            topic = TopicAtPoint(topic_id=TOPIC_ID, name="orders", replicas=1, config={}, starts=[0], ends=[self.end])
+            found.point = RestorePoint(time_ms=time_ms, topics=[topic], groups={})
+        return found
+
+    async def alter_group_offsets(self, _group, offsets):
+        self.group_offsets.append(offsets)
+
+    async def explain_standstills(self, offsets):
+        return dict.fromkeys(offsets, "stands still")
+
+    async def _fetch(self, _connection, topics, *_):
+        ((topic_id, (wanted,)),) = topics
+        self.fetches.append((self.now(), wanted[1]))
+        self.last_epoch = wanted[3]
+        assert len(self.fetches) < 500, "the writer doesn't pause"
+        await asyncio.sleep(0)
+        answer = self.answers[wanted[1]].pop(0) if self.answers[wanted[1]] else {}
+        nothing = FetchedPartition(topic_id, 0, 0, (), memoryview(b""), 0, self.end, None, self.stable_end)
+        return [] if answer is None else [nothing._replace(**answer)]
+
+
+@pytest.fixture
+def stage(monkeypatch):
+    return Stage(monkeypatch)
+
+
+@pytest.mark.parametrize(("points", "times"), [(0, [10, 20, 30]), (1, [0, 16, 26])])
+@in_virtual_time
+async def test_after_a_restore_point_a_commit_waits_for_the_next_point(stage, points, times):
+    stage.points = points
+    await stage.start()
+    await stage.run_until(31)
+    first, second, _ = await stage.read_commits()
+    assert stage.commits == times
+    assert second.spare_bytes == len(stage.bucket.read(f"commits/{first.number:020}"))
+
+
+@pytest.mark.parametrize(
+    ("failure", "offsets"), [(None, [15]), (KafkaUnreachableError("no answer"), [15]), (ValueError(), [])]
+)
+@in_virtual_time
+async def test_a_last_commit_has_the_fetched_records_unless_the_failure_is_unexpected(stage, failure, offsets):
+    stage.answers[10] = [records(10, 15)]
+    await stage.start()
+    await stage.run_until(2.5)
+    stage.bucket.before, stage.failure = lambda *_: asyncio.sleep(2), failure
+    if failure is None:
+        stage.session.end()
+    else:
+        stage.answers[15] = [{"error": NOT_LEADER}]
+    assert await asyncio.gather(stage.task, return_exceptions=True) == [failure]
+    stage.bucket.before = None
+    assert [chunk.end for commit in await stage.read_commits() for chunk in commit.chunks] == offsets
+    assert (stage.chain.head.number, stage.commits, stage.fetches[-1][0] <= 3) == (2 + len(offsets), [], True)
+
+
+@in_virtual_time
+async def test_a_cancelled_session_leaves_no_task_and_no_upload(stage):
+    stage.answers[10] = [records(10, 90)]
+    await stage.start()
+    stage.bucket.before = lambda *_: asyncio.sleep(60)
+    await stage.run_until(2)
+    stage.task.cancel()
+    await asyncio.wait([stage.task])
+    assert asyncio.all_tasks() == {asyncio.current_task()}
+    stage.tails.close.assert_awaited_once()
+
+
+@in_virtual_time
+async def test_the_next_session_continues_a_repair_where_the_last_commit_has_it(stage):
+    wanted = Repair(2, 8, 1)
+    stage.repairs, stage.answers[2] = {PLACE: (wanted,)}, [records(2, 5)]
+    await stage.start()
+    await stage.run_until(9)
+    assert stage.session.committed_repairs == {}
+    await stage.run_until(11)
+    assert stage.session.committed_repairs == {PLACE: RepairProgress(Repair(5, 8, 1), (wanted,))}
+
+
+@pytest.mark.parametrize(
+    ("change", "offsets"), [("fetched", {NAME: 10}), ("replaced", {NAME: 7}), ("unreadable", {}), ("left", {})]
+)
+@in_virtual_time
+async def test_the_group_gets_only_offsets_that_are_archived_in_a_topic_that_kafka_still_has(stage, change, offsets):
+    stage.answers[10] = [{"diverging": EpochEnd(EPOCH, 7)} if change == "replaced" else records(10, 15)]
+    await stage.start()
+    await stage.run_until(0.5)
+    stage.bucket.before = lambda *_: asyncio.sleep(60)
+    stage.is_readable = change != "unreadable"
+    if change == "left":
+        stage.names = {}
+    await stage.run_until(10.5)
+    assert stage.group_offsets[-1] == offsets
+
+
+@in_virtual_time
+async def test_a_writer_continues_if_it_cannot_commit_to_its_group(stage):
+    stage.alter_group_offsets = AsyncMock(side_effect=KafkaUnreachableError("no coordinator"))
+    await stage.start()
+    await stage.run_until(21)
+    assert stage.commits == [10, 20]
+
+
+@in_virtual_time
+async def test_a_point_waits_half_an_interval_for_an_open_transaction_and_then_gets_its_tail(stage):
+    stage.points, stage.end, stage.stable_end = 1, 20, 10
+    await stage.start()
+    await stage.run_until(9)
+    assert stage.commits == [5]
+    stage.tails.copy.assert_awaited_once()
+
+
+@pytest.mark.parametrize(("end", "answer", "second"), [(20, (10, 15), 0), (15, (10, 15), 1), (20, (5, 10), 1)])
+@in_virtual_time
+async def test_the_next_fetch_follows_immediately_only_if_the_last_has_advanced_and_more_waits(
+    stage, end, answer, second
+):
+    stage.end, stage.answers[10] = end, [{}, records(*answer)]
+    await stage.start()
+    await stage.run_until(1.5)
+    assert stage.fetches[2] == (second, answer[1])
+
+
+@in_virtual_time
+async def test_a_full_copy_is_fetched_without_pauses_and_stops_at_its_end(stage):
+    stage.answers |= {2: [records(2, 4)], 4: [records(4, 6, 9)]}
+    await stage.start(WITH_FULL_COPY)
+    await stage.run_until(11)
+    (commit,) = await stage.read_commits()
+    assert stage.fetches[:4] == [(0, 10), (0, 2), (0, 10), (0, 4)]
+    assert [(chunk.first, chunk.end, chunk.base) for chunk in commit.chunks] == [(2, 6, True)]
+    assert (commit.positions[PLACE].offset, stage.last_epoch) == (10, EPOCH)
+
+
+@pytest.mark.parametrize(
+    ("end", "answers", "is_stuck"),
+    [(10, {}, False), (11, {}, True), (11, {2: [records(2, 6)]}, True), (11, {10: [records(10, 11)]}, False)],
+)
+@in_virtual_time
+async def test_a_partition_is_stuck_while_it_is_behind_and_gets_no_new_records(stage, end, answers, is_stuck):
+    stage.end = end
+    await stage.start(WITH_FULL_COPY)
+    await stage.run_until(12.5)
+    stage.answers |= {offset: list(its) for offset, its in answers.items()}
+    await stage.run_until(13.5)
+    stage.session.end()
+    await stage.task
+    assert stage.chain.head.stuck == ({PLACE: "stands still"} if is_stuck else {})
+
+
+@in_virtual_time
+async def test_a_fetch_for_a_full_copy_confirms_no_position_for_a_restore_point(stage):
+    stage.points, stage.answers[10] = 1, [None] * 4
+    await stage.start(WITH_FULL_COPY)
+    await stage.run_until(9)
+    assert stage.commits == [3]
+
+
+@pytest.mark.parametrize("answer", [{"error": NOT_LEADER}, {"records": memoryview(bytearray(b"\0" * 11 + b"\1" * 99))}])
+@pytest.mark.parametrize("recovers", [False, True])
+@in_virtual_time
+async def test_an_error_or_a_corrupt_batch_suspends_a_partition_until_a_survey(stage, answer, recovers):
+    stage.answers[10] = [answer] * (1 if recovers else 9)
+    await stage.start()
+    await stage.run_until(10.5)
+    assert stage.surveys == [0, 1, 10]
+    assert (list(stage.chain.head.stuck), len(stage.fetches) > 5) == ([] if recovers else [PLACE], recovers)
+
+
+@pytest.mark.parametrize(("refusals", "stuck"), [(1, []), (9, [PLACE])])
+@in_virtual_time
+async def test_an_offset_that_is_out_of_range_is_a_problem_only_if_a_survey_does_not_settle_it(stage, refusals, stuck):
+    stage.answers[10] = [{"error": OFFSET_OUT_OF_RANGE}] * refusals
+    await stage.start()
+    await stage.run_until(0.5)
+    stage.is_readable = refusals > 1
+    await stage.run_until(10.5)
+    assert (stage.surveys[:2], list(stage.chain.head.stuck)) == ([0, 1], stuck)
+    assert len(stage.fetches) <= (1 if refusals == 1 else 4)
+
+
+@pytest.mark.parametrize(("epoch", "end", "is_replaced"), [(UNKNOWN, 9, True), (UNKNOWN, 10, False), (EPOCH, 9, False)])
+@in_virtual_time
+async def test_a_shorter_log_is_copied_again_if_no_epoch_shows_where_it_differs(stage, epoch, end, is_replaced):
+    stage.end, stage.answers[10] = end, [{"error": OFFSET_OUT_OF_RANGE}]
+    await stage.start(ArchivePosition(10, epoch))
+    await stage.run_until(21)
+    assert list(stage.chain.head.gaps) == ([Gap(PLACE, 2, 10, GapCause.REPLACED)] if is_replaced else [])
+
+
+@pytest.mark.parametrize(
+    ("diverging", "log_start", "first"), [(EpochEnd(EPOCH, 7), 2, 7), (EpochEnd(1, 7), 2, 2), (EpochEnd(1, 1), 2, 1)]
+)
+@in_virtual_time
+async def test_replaced_records_are_committed_immediately_and_from_the_start_of_the_log_if_in_doubt(
+    stage, diverging, log_start, first
+):
+    stage.start_offset, stage.answers[10] = log_start, [{"diverging": diverging}]
+    await stage.start()
+    await stage.run_until(10.5)
+    assert stage.commits == [0, 10]
+    assert stage.chain.head.gaps[0] == Gap(PLACE, first, 10, GapCause.REPLACED)
+
+
+@in_virtual_time
+async def test_an_epoch_that_compaction_has_removed_is_no_loss(stage):
+    stage.is_only_compacted.return_value, stage.answers[10] = True, [{"diverging": EpochEnd(1, 10)}]
+    await stage.start()
+    await stage.run_until(21)
+    assert (stage.commits, stage.last_epoch, list(stage.chain.head.gaps)) == ([10, 20], 1, [])
+
+
+@in_virtual_time
+async def test_a_divergence_is_ignored_if_a_survey_moves_the_partition_while_it_is_examined(stage):
+    async def examine_slowly(*_):
+        stage.start_offset = stage.end = 12
+        await asyncio.sleep(11)
+        return False
+
+    stage.is_only_compacted.side_effect, stage.answers[10] = examine_slowly, [{"diverging": EpochEnd(EPOCH, 7)}]
+    await stage.start()
+    await stage.run_until(31)
+    assert [gap for commit in await stage.read_commits() for gap in commit.gaps] == [
+        Gap(PLACE, 10, 12, GapCause.EXPIRED)
+    ]
