@@ -12,6 +12,7 @@ from sluice.api.cluster import NodePool
 from sluice.api.objects import Key
 from sluice.engine.cluster.identity import ensure_identity
 from sluice.engine.cluster.objects import record_identity
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.manifests import labels
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.statefulset import volume_claim
@@ -165,3 +166,20 @@ async def test_a_retired_volume_is_in_use_again_when_its_node_returns(world):
     world.kubernetes.journal.clear()
     await apply_pools(world, pool("nodes", 1))
     assert FIRST_CLAIM not in [write.key for write in world.writes]
+
+
+async def test_an_identity_that_was_copied_from_another_namespace_is_refused(world):
+    found = await begin(world, pool("nodes", 1))
+    await change_identity(world, found, initial_controllers=found.initial_controllers.replace(".ns.", ".elsewhere."))
+    with pytest.raises(UserError):
+        await begin(world, pool("nodes", 1))
+
+
+async def test_a_claim_that_goes_with_an_earlier_cluster_is_neither_used_nor_deleted(world):
+    await begin(world, pool("nodes", 1))
+    world.kubernetes.runs_controllers = False
+    owners = make_object(CLAIM, FIRST_CLAIM.name, OURS, "earlier")["metadata"]["ownerReferences"]
+    world.kubernetes.merge(*FIRST_CLAIM, {"metadata": {"ownerReferences": owners}})
+    with pytest.raises(WaitingError):
+        await apply_pools(world, pool("nodes", 1, "standard"))
+    assert list_deleted(world) == []

@@ -175,7 +175,7 @@ async def test_a_move_that_somebody_has_just_begun_is_not_replaced(world):
 
     world.kafka.after_write = move_by_hand
     await move(world, leaving=[3])
-    assert find_move(world) == ([1, 2], [0, 3])
+    assert not world.asked["AlterPartitionReassignments"]
 
 
 async def test_a_move_never_restores_a_replication_factor_that_has_just_changed_and_leaves_no_throttle(world):
@@ -230,3 +230,17 @@ async def test_a_move_that_has_ended_since_the_snapshot_is_told_from_one_that_ru
     world.kafka.finish_reassignment(world.kafka.find_partition(*ORDERS))
     placed = await ReplicaMover(world.context).observe_replicas(objects, observed, kafka, kafka.snapshot)
     assert (list(placed.ended), list(placed.moving)) == ([ORDERS], [("slow", 0)])
+
+
+async def test_a_move_that_is_running_needs_no_further_write(world):
+    await move(world, leaving=[3])
+    writes = []
+    world.kafka.after_write = writes.append
+    await move(world, leaving=[3], cordons=ObservedCordons(asked=frozenset(range(3))), meanwhile=world.asked.clear)
+    assert (writes, world.asked["AlterPartitionReassignments"]) == ([], 0)
+
+
+async def test_the_record_of_a_broker_is_deleted_when_it_leaves_the_spec(world):
+    put_record(world, 3)
+    await move(world, leaving=[3])
+    assert not world.exists(RECORD)
