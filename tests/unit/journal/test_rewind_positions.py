@@ -38,6 +38,16 @@ async def test_the_mark_comes_with_the_offsets_and_is_removed_alone(world, metad
     assert await read_marked_positions(admin, "billing") == MarkedPositions(offsets, None, kept)
 
 
+async def test_each_group_is_changed_at_its_own_coordinator(world):
+    admin, groups = await world.admin(), ["a", "b", "c"]
+    assert len({world.kafka.find_coordinator(group) for group in groups}) > 1
+    for group in groups:
+        await move_positions(admin, group, {FIRST: 5}, "proof")
+        await remove_rewind_mark(admin, group)
+        assert world.offsets[group] == {FIRST: 5}
+    assert (world.asked["OffsetCommit"], world.asked["OffsetDelete"]) == (3, 3)
+
+
 async def test_offsets_are_not_read_while_a_transaction_may_still_change_them(world):
     world.kafka.commit("billing", {FIRST: 9}, transaction=world.kafka.begin())
     with pytest.raises(KafkaUnreachableError):

@@ -8,7 +8,7 @@ from harness.simulated_engine.world import once_at
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Outcome
 from tests.support.commit_metadata import commit_of_streams, read_metadata
-from tests.unit.engine.group.groups import A, B, commit, fill, put_group, recreate_topic, scan_later
+from tests.unit.engine.group.groups import A, B, commit, fill, lose_object, put_group, recreate_topic, scan_later
 from tests.unit.engine.group.stopped_groups import READ
 
 REWIND = {"mode": "Rewind", "rewind": {"group": "g", "to": {"at": "Earliest"}}}
@@ -140,6 +140,36 @@ async def test_a_recreated_topic_is_noticed_although_the_offsets_look_usual(worl
     assert list_notices(world, key) == [("TopicRecreated", False, None)]
     reported = world.status(key).get("snapshots", {}).get("lastLoss", "")
     assert (world.kafka.topics["a"].id in reported) == (snapshots is not None)
+
+
+@pytest.mark.parametrize("has_members", [False, True])
+async def test_a_recreated_topic_is_the_last_loss_only_as_of_the_scan_that_noticed_it(world, has_members):
+    def read_loss():
+        return world.status(key)["snapshots"].get("lastLoss")
+
+    key = await put_idle_group(world, snapshots={"every": "1m"})
+    world.kafka.create_topic("unlisted")
+    commit(world, {("unlisted", 0): 0})
+    await scan_later(world, key, minutes=2)
+    assert (world.reasons, read_loss()) == (["TopicsNotListed"], None)
+    world.kafka.delete_topic("a")
+    await scan_later(world, key, minutes=2)
+    world.kafka.create_topic("a", 2)
+    if has_members:
+        world.kafka.join("g", "a")
+    await scan_later(world, key, minutes=2)
+    loss = read_loss()
+    assert world.kafka.topics["a"].id in loss
+    await scan_later(world, key, minutes=2)
+    assert read_loss() == loss
+
+
+async def test_a_recreated_topic_is_noticed_by_the_snapshot_if_the_status_is_lost(world):
+    key = await put_idle_group(world, snapshots={})
+    lose_object(world, key)
+    recreate_topic(world, "a", 2)
+    await scan_later(world, put_group(world), minutes=2)
+    assert "TopicRecreated" in world.reasons
 
 
 async def test_offsets_in_a_repartition_topic_of_the_group_are_not_reported_as_unlisted(world):

@@ -49,6 +49,8 @@ def test_the_relevant_policies_of_the_cluster_its_siblings_and_its_predecessors_
     put_topic(world, "gone-lax", 0)
     assert list_demanding(world) == [CLUSTER.name, "b", "c", "gone"]
     assert list_demanding(world, everywhere=False) == [CLUSTER.name]
+    put_topic(world, CLUSTER.name, 0, has_topic=False)
+    assert list_demanding(world) == ["b", "c", "gone"]
 
 
 @pytest.mark.parametrize("strictest", ["cluster", "sibling", "topic", "sibling's topic"])

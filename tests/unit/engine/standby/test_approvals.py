@@ -8,11 +8,13 @@ from harness.simulated_engine.world import CLUSTER
 from sluice.api.base import REQUESTED_BY
 from sluice.journal.standby_record import StandbyRecords
 from sluice.plan.approval.approvers import APPROVED_BY, GLASS_BROKEN_BY
+from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.standby.handover import PrimaryReport
 from sluice.plan.standby.opening import UNCANCELLED_PROMOTION
 from sluice.plan.times import format_time
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import advance, pass_time, read_restore, story
+from tests.unit.engine.restore.small_restores import fail_job, find_access_secret
 from tests.unit.engine.standby.promotions import approve
 from tests.unit.engine.standby.standbys import (
     FOLLOW,
@@ -180,3 +182,24 @@ async def test_a_field_that_is_put_back_at_the_last_moment_keeps_the_standby_clo
     world.deliver(CLUSTER)
     await advance(world, 2)
     assert (world.condition(CLUSTER), list_promotions(world)) == (("True", "Following"), [])
+
+
+@story
+async def test_an_opening_that_waits_without_the_bucket_leaves_no_root_key_to_workers_that_have_failed(world):
+    await start_lagging_standby(world)
+    assert find_access_secret(world) is not None
+    fail_job(world)
+    world.bucket().unreachable = True
+    remove_restore_from(world)
+    assert ((await look(world))["phase"], find_access_secret(world)) == ("AwaitingApproval", None)
+
+
+@story
+async def test_an_opening_that_can_read_but_not_follow_its_archive_reports_the_cause(world):
+    await start_lagging_standby(world, approvals=0)
+    await (await open_bucket(world)).catalog.amend(NewTimeline(2, "successor-id"))
+    remove_restore_from(world)
+    await look(world)
+    await pass_time(world, 60)
+    result = await look(world)
+    assert (result["phase"], "successor-id" in " ".join(result["warnings"])) == ("Abandoned", True)
