@@ -29,7 +29,11 @@ async def create_archive(*topics, lock=None, root_key=None, partitions=1):
     repository = await ArchiveRepository.create(bucket.open(lock), root_key, lambda: bucket.clock())
     await repository.catalog.amend(NewTimeline(1, "kafka"))
     archive = ArchiveBuilder(repository, root_key, START_MS)
-    bucket.clock = lambda: archive.now_ms
+
+    async def stop_endless_loop(*_):
+        assert len(bucket.requests) < 10_000
+
+    bucket.clock, bucket.before = lambda: archive.now_ms, stop_endless_loop
     for topic in topics:
         archive.add_topic(topic, partitions, topic_id=topic)
     return archive

@@ -17,7 +17,7 @@ async def test_a_folder_is_listed_with_its_hidden_objects_and_no_page_is_read_ea
 
     assert await anext(listing) == names[0]
     assert bucket.listings == [("packs/", 3, 3)]
-    assert [name async for name in listing] == names[1:]
+    assert [await anext(listing, None) for _ in names] == [*names[1:], None]
 
 
 @pytest.mark.parametrize(

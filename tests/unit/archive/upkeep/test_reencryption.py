@@ -221,6 +221,28 @@ async def test_a_lost_pack_blocks_only_the_days_that_its_own_topic_would_write_a
     assert result["damagedTopics"] == ["orders"]
 
 
+async def test_a_blocked_day_of_an_earlier_topic_does_not_block_that_day_of_a_later_one():
+    archive = await create_archive("clicks", "orders")
+    archive.bucket.lose((await write_day(archive, 1, clicks="a")).chunks[0].pack.name)
+    await write_day(archive, 1, orders="a")
+    for topic in archive.names:
+        await archive.erase(topic, b"a")
+
+    await remove(archive)
+
+    assert list(list_erasures(archive)) == [("orders", 1)]
+
+
+async def test_the_search_skips_the_rest_of_a_day_after_its_first_erased_record():
+    archive = await create_archive("orders")
+    for _ in range(40):
+        await write_day(archive, 1, orders="a")
+    await archive.erase("orders", b"a")
+
+    assert (await remove(archive, open_day=1))["again"]
+    assert len(list_requests(archive, "get_range", "packs")) < 40
+
+
 async def test_a_blocked_day_between_others_gets_no_new_key():
     archive, _ = await write_days("x", partitions=2)
     lost = await write_day(archive, 2, 1, orders="x")
@@ -234,7 +256,8 @@ async def test_a_blocked_day_between_others_gets_no_new_key():
     assert await archive.repository.keyrings.list_keys(None, *[name_day(2)] * 2) == [make_key_id("orders", 2)]
 
 
-async def test_a_loss_that_only_the_rewrite_meets_keeps_the_old_key_and_lists_all_lost_packs():
+async def test_a_loss_that_only_the_rewrite_meets_keeps_the_old_key_and_lists_all_lost_packs(monkeypatch):
+    monkeypatch.setattr(reencryption, "_PACK_CHUNKS", 1)
     archive, _ = await write_days("a")
     await archive.erase("orders", b"a")
     lost = [(await write_day(archive, 1, orders="x")).chunks[0].pack.name for _ in range(3)][::2]
@@ -245,7 +268,8 @@ async def test_a_loss_that_only_the_rewrite_meets_keeps_the_old_key_and_lists_al
     result = await remove(archive)
 
     assert (result["unreadable"]["objects"], result["damagedTopics"]) == (sorted(lost), ["orders"])
-    assert (list_replaced_days(archive), list_objects(archive, "packs")) == ([], before)
+    assert list_replaced_days(archive) == []
+    assert len(list_objects(archive, "packs")) == len(before) + 1, "nothing is copied after the first loss"
 
 
 async def test_a_chunk_that_decrypts_but_contains_no_valid_batch_counts_as_damaged():
@@ -361,6 +385,16 @@ async def test_leaked_keys_beside_a_lost_pack_fail_without_adding_a_copy_at_each
         await rekey(archive)
 
     assert list_objects(archive, "") == before
+
+
+async def test_a_second_attempt_is_not_stopped_by_losses_in_other_days_or_topics():
+    archive, (_, later) = await write_days("x", "y")
+    archive.add_topic("clicks", topic_id="clicks")
+    for lost in (later, *[(await write_day(archive, day, clicks="x")).chunks[0].pack.name for day in (0, 1)]):
+        archive.bucket.lose(lost)
+    await archive.repository.keyrings.replace([KEY])
+
+    assert (await rekey(archive, 0, 1))["days"] == 1
 
 
 async def test_a_first_attempt_reads_each_pack_once_and_creates_new_keys_in_batches_that_double():

@@ -20,6 +20,7 @@ from tests.unit.archive.days import (
     drain,
     expire,
     list_objects,
+    list_requests,
     make_key_id,
     name_day,
     noon,
@@ -109,6 +110,19 @@ async def test_only_the_newest_copy_remains_after_many_rewrites_even_of_hidden_l
     assert list_copies(archive) == newest
     assert [one.key.number for one in archive.catalog.amendments.replaced] == [1, 1]
     assert await read_letters(archive, "orders") == "abx" * 4
+
+
+@pytest.mark.parametrize("is_rewritten", [False, True])
+async def test_the_shortening_reads_listings_and_keyrings_only_if_it_needs_them(is_rewritten):
+    archive, _ = await write_days(1)
+    if is_rewritten:
+        await rewrite(archive)
+    archive.bucket.requests.clear()
+
+    await shorten(archive)
+
+    assert not [name for _, name in archive.bucket.requests if name.startswith("listings")]
+    assert bool(list_requests(archive, "list", "keys/2027")) == is_rewritten
 
 
 async def test_no_copy_is_deleted_while_the_keyrings_contain_its_key():

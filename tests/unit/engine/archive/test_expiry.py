@@ -122,6 +122,16 @@ async def test_a_longer_keep_brings_no_commit_back_and_a_hold_delays_only_topics
     assert await run(world) == (None, ArchiveExpiry(first_commit=3, keep="2d"))
 
 
+async def test_all_holds_keep_their_topics_although_the_condition_lists_only_five():
+    world = await start_old(*"abcdef")
+    for topic in "abcdef":
+        world.put("RetentionHold", topic, {"topics": [topic], "reason": "a lawsuit"}, namespace=CLUSTER.namespace)
+
+    delay, expiry = await run(world)
+
+    assert (expiry.delayed, delay.count("RetentionHold")) == (set("abcdef"), 5)
+
+
 async def test_a_commit_that_a_wrong_clock_has_dated_is_reported_beside_other_delays():
     world = await start_with_topics("orders", keep_days=2)
     put_hold(world, "orders")

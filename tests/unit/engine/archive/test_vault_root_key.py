@@ -54,6 +54,16 @@ async def schedule_erasures(world, *hashes, done=0):
     set_status(world, erasures={"done": done, "due": done + 1, "after": format_from_now(world, hours=12, minutes=10)})
 
 
+async def test_an_archive_with_a_secret_needs_no_request():
+    world = await start_with_topics()
+    scan = await make_scan(world)
+    world.bucket().requests.clear()
+
+    await destroy_dropped_keys(scan)
+
+    assert world.bucket().requests == []
+
+
 @pytest.mark.parametrize(
     ("due_hours", "is_announced", "has_erasure", "fails"),
     [(None, False, False, False), (3, True, False, False), (3, False, False, True), (3, True, True, True)],
