@@ -356,3 +356,11 @@ async def test_a_topic_that_exists_already_is_ours_only_after_an_earlier_request
     await world.reconcile(key)
     await world.settle(key)
     assert world.status(key)["origin"] == origin
+
+
+async def test_a_namespace_does_not_wait_for_a_slow_deletion_in_kafka(world, monkeypatch):
+    key = await create(world, "orders")
+    monkeypatch.setattr(deletion, "LAST_TRY_SECONDS", 0)
+    world.delete(Key("Namespace", "", "ns"))
+    assert await delete(world, key) == {}
+    assert world.deleted_topics == []

@@ -13,9 +13,9 @@ TYPE = "KeptUntilConsumed"
 FIRST, SECOND = KEYS = [Key("Topic", "ns", name) for name in ("first", "second")]
 
 
-def put_topic(world, name, config=None, **rule):
+def put_topic(world, name, **rule):
     retention = {"class": "standard", "untilConsumedBy": {"groups": [name], "atMost": "7d", **rule}}
-    return world.put("Topic", name, {"replicas": 1, "retention": retention, "config": config or {}})
+    return world.put("Topic", name, {"replicas": 1, "retention": retention})
 
 
 def write(world, name, *ages_ms, consumed=True):
@@ -183,3 +183,18 @@ async def test_a_topic_that_only_accepts_late_records_is_watched_but_never_trimm
     assert {one["type"] for one in world.status(late)["conditions"]} & {TYPE, "FloorKept"} == {"FloorKept"}
     assert {one["type"] for one in world.status(FIRST)["conditions"]} & {TYPE, "FloorKept"} == {TYPE}
     assert world.kafka.find_partition("late", 0).start == 0
+
+
+async def test_records_that_kafka_deleted_while_a_topic_had_no_rule_are_no_loss(world):
+    write(world, "first", 9 * DAY, 0, consumed=False)
+    world.kafka.commit("first", {("first", 0): 0})
+    await check(world)
+    confirmation = {"retention.ms": str(7 * DAY)}
+    world.put(
+        "Topic", "first", {"replicas": 1, "retention": {"class": "standard"}, "allowShorterRetention": confirmation}
+    )
+    await world.settle(FIRST)
+    world.kafka.delete_records("first", 0, 1)
+    put_topic(world, "first")
+    await check(world)
+    assert world.condition(FIRST, TYPE) == ("True", "Kept")
