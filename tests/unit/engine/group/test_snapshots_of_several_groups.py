@@ -1,15 +1,30 @@
 """Snapshots of groups that are scanned together, their obstacles, and their record in the status."""
 
 from datetime import timedelta
+from functools import partial
+
+import pytest
 
 from harness.simulated_engine.world import CLUSTER, World, edit_replies
 from harness.simulation.kafka.errors import CODES
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
+from sluice.api.objects import Key
 from sluice.journal.group_snapshots import TOPIC
 from sluice.journal.rewind_positions import MARK
 from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.group.groups import A, B, commit, list_kept, make_group_world, put_group, scan_later
+from tests.unit.engine.group.groups import (
+    A,
+    B,
+    commit,
+    list_kept,
+    lose_offsets,
+    make_group_world,
+    make_snapshot_world,
+    put_group,
+    scan_later,
+)
 from tests.unit.engine.group.stopped_groups import READ, put_stopped_group
+from tests.unit.engine.last_checks import DestructiveAct, change_after_each_request, reconcile_once
 from tests.unit.engine.window import windows
 
 NOW_PLEASE = {SNAPSHOT_ANNOTATION: "now"}
@@ -30,6 +45,8 @@ async def test_groups_that_can_not_get_a_snapshot_delay_no_other_group(world):
     edit_replies(world.kafka, "Metadata", withhold)
     shared = put_group(world, "a-shared", type="Share", snapshots=None, annotations=NOW_PLEASE)
     blocked, *sound = (put_group(world, name) for name in ("b-blocked", "c", "d"))
+    await world.settle(blocked)
+    assert TOPIC not in world.kafka.topics
     await world.settle(shared, blocked, *sound)
     assert (list_groups(world), [len(list_kept(world, key)) for key in (blocked, *sound)]) == (["c", "d"], [0, 1, 1])
     assert "snapshots" not in world.status(shared)
@@ -152,3 +169,29 @@ async def test_only_sluice_may_write_snapshots_in_its_own_cluster():
     world.kafka.create_topic("a")
     await world.settle(put_group(world))
     assert any(acl.name == TOPIC and acl.permission == "Deny" for acl in world.acls)
+
+
+@pytest.mark.parametrize(("start", "is_noted"), [("Latest", True), ("Client", False)])
+async def test_a_new_group_counts_as_active_once_it_has_offsets(world, start, is_noted):
+    await world.settle(key := put_group(world, startPosition={"from": start}))
+    assert ("activeAt" in world.status(key)["snapshots"]) == is_noted
+
+
+@pytest.mark.parametrize("partitions", [2, 3], ids=["all partitions had offsets", "one never had any"])
+async def test_an_offset_that_expires_during_a_scan_is_not_lost_with_the_last_snapshot_that_has_it(partitions):
+    async def prepare() -> World:
+        world = make_snapshot_world()
+        if partitions > 2:
+            world.kafka.add_partitions("a", partitions)
+        commit(world, READ)
+        await world.settle(put_group(world, startPosition={"from": "Client"}, snapshots={"keep": 1}))
+        world.now += timedelta(hours=1)
+        return world
+
+    key = Key("ConsumerGroup", "ns", "g")
+    next_snapshot = DestructiveAct(
+        prepare=prepare, run=partial(reconcile_once, key), is_done=lambda world: len(world.snapshots.records) > 1
+    )
+    async for request, world in change_after_each_request(next_snapshot, lambda world: lose_offsets(world, B)):
+        await scan_later(world, key, seconds=15)
+        assert world.offsets["g"] == READ, request

@@ -99,11 +99,12 @@ async def test_only_the_target_has_transactions_and_ledger_entries_of_a_deleted_
     assert (world.traces.did, len(list_fencings(there)), world.job.workers()) == (["rights taken"], 1, [])
 
 
-async def test_the_transactions_of_all_planned_workers_end_even_if_the_spec_now_has_fewer(world):
+@pytest.mark.parametrize(("status", "workers"), [({}, 3), ({"plan": None}, 1)])
+async def test_the_transactions_of_all_planned_workers_end_and_without_a_plan_those_of_the_spec(world, status, workers):
     await start_replay(world, parallelism=3)
     world.job.edit(parallelism=1)
-    await clean_up_ended(world.context, describe_job(world, "Failed"))
-    assert list_fencings(world.traces) == ["transactions of 3 ended"]
+    await clean_up_ended(world.context, describe_job(world, "Failed", **status))
+    assert list_fencings(world.traces) == [f"transactions of {workers} ended"]
 
 
 async def test_a_cancellation_is_recorded_before_a_revocation_that_fails(world):

@@ -170,3 +170,13 @@ async def test_a_rotated_login_is_not_replaced_while_the_clusters_status_shows_n
     world.merge(CLUSTER, {"status": {"logins": None}})
     assert (await world.try_reconcile(USER_KEY)).reason is Reason.CLUSTER_NOT_READY
     assert read_access(world) == before
+
+
+async def test_a_user_with_external_credentials_keeps_its_passwords_and_gets_no_secret():
+    world = set_up("external without keys")
+    await world.settle(key := world.put("User", "app", {"authentication": "External", **SPEC}, namespace="kafka"))
+    set_password(world, "app", "theirs")
+    before = read_access(world)
+    await world.settle(key)
+    assert (read_access(world), world.get(key)["metadata"]["finalizers"]) == (before, ["sluice.dev/user"])
+    assert "app-kafka" not in {secret.name for secret in world.find_keys("Secret")}

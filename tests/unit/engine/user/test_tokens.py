@@ -10,7 +10,7 @@ from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.user import tokens
-from sluice.plan.user.tokens import state_in
+from sluice.plan.user.tokens import state_in, subject_owner_acl
 from tests.unit.engine.user.edits import edit_unseen, edit_user, note_reads, pause_user, read_access
 from tests.unit.engine.user.users import (
     SCRAM,
@@ -20,7 +20,9 @@ from tests.unit.engine.user.users import (
     annotate_user,
     apply_user,
     list_valid_logins,
+    make_external_world,
     make_login_world,
+    put_external_cluster,
     put_own_cluster,
     reconcile_user,
 )
@@ -195,3 +197,12 @@ async def test_the_wait_for_the_cutoff_is_shortened_by_slow_requests_and_never_p
     )
     world.sleep.assert_awaited_once_with(wait)
     assert world.status(USER_KEY)["tokensRevoke"] == "1"
+
+
+async def test_subjects_in_an_external_cluster_are_left_to_the_operator_that_runs_it():
+    world = make_external_world()
+    put_external_cluster(world)
+    await apply_user(world)
+    world.add_acls([subject_owner_acl(APP, "billing")])
+    await world.settle(USER_KEY, world.put("User", "other", {"authentication": SCRAM}))
+    assert list_subjects(world) == {APP}

@@ -272,3 +272,11 @@ async def test_quotas_that_kafka_hides_are_reported_only_if_the_spec_has_some(wo
     world.kafka.refuses["DescribeClientQuotas"] = FORBIDDEN
     await delete_user(world)
     assert world.reasons == (["PrincipalKept"] if quotas else [])
+
+
+async def test_the_placeholder_proves_whose_acls_go_with_a_user_that_has_neither_secret_nor_status():
+    world = set_up("own")
+    await world.settle(key := user(world, "legacy", "kafka", authentication="None"))
+    world.store({**world.get(key), "status": {}})
+    await delete_user(world, key)
+    assert (world.acls, world.events) == (set(), [])
