@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
 import hmac
 import random
+from unittest.mock import Mock
 
 import pytest
 from crc32c import crc32c
@@ -15,6 +17,7 @@ from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import DELETE_HORIZON, LOG_APPEND_TIME, TRANSACTIONAL, split_batches
 from sluice.kafka.records.compression import CODEC_NAMES
 from sluice.kafka.records.leader_epochs import epoch_of
+from sluice.kafka.records.records import Record, write_batch
 from sluice.plan.archive.commits import PartitionId
 
 PLACE = PartitionId("orders-id", 0)
@@ -126,12 +129,15 @@ def test_a_list_of_erased_keys_may_grow_between_two_chunks():
 def test_the_salt_depends_only_on_the_topics_in_which_records_are_hidden():
     other = PartitionId("clicks-id", 0)
     assert erase_key("a", b"ann", {PLACE: 1, other: 0}).salt == erase_key("b", b"bob", {PLACE: 5}).salt
-    assert erase_key("a", b"ann", {PLACE: 1, other: 1}).salt != erase_key("b", b"bob", {PLACE: 5}).salt
+    assert erase_key("a", b"ann", {PLACE: 1, other: 1}).salt == hashlib.sha256(b"clicks-id orders-id").digest()
 
 
-def test_batches_from_the_end_of_the_erasure_on_all_stay():
+def test_batches_from_the_end_of_the_erasure_on_stay_without_being_hashed(monkeypatch):
     first, others, last = make_batch(RECORDS[:1]), make_batch(RECORDS[1:4]), make_batch(RECORDS[4:])
-    assert filter_batches(first + others + last, end=11) == others + last
+    erased = [erase_key("uid", b"ann", {PLACE: 11})]
+    monkeypatch.setattr(hmac, "digest", digest := Mock(wraps=hmac.digest))
+    assert remove_erased(memoryview(first + others + last), PLACE, erased) == others + last
+    assert digest.call_count == 1
 
 
 def test_only_an_erasures_own_tombstones_can_be_kept():
@@ -155,3 +161,24 @@ def test_a_batch_without_a_record_before_the_end_still_reaches_that_end():
     data = filter_batches(make_batch([RECORDS[0], RECORDS[3]], epoch=7))
     (batch,) = split_batches(memoryview(cut_batches(data, 13)), "the result")
     assert (batch.records, batch.next_offset, epoch_of(batch.view)) == (0, 13, 7)
+
+
+def test_further_chunks_do_not_go_through_the_same_erased_keys_again():
+    passes = []
+
+    class CountedKeys(tuple):
+        __slots__ = ()
+
+        def __iter__(self):
+            passes.append(None)
+            return super().__iter__()
+
+    erased = CountedKeys([erase_key("uid", b"ann", {PLACE: 11})])
+    find_erased_end(PLACE, erased)
+    passes.clear()
+    assert (find_erased_end(PLACE, ()), find_erased_end(PLACE, erased), passes) == (0, 11, [])
+
+
+def test_a_record_that_ends_before_its_key_is_refused():
+    with pytest.raises(CorruptBatchError):
+        filter_batches(write_batch([Record(0, 1, memoryview(b"\x80"))]))

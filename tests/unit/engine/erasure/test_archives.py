@@ -322,9 +322,11 @@ async def test_a_long_search_of_an_archive_continues_and_finds_the_ids_of_all_ch
         world.writer.append(world.live, 1, [(b"\0" + schema_id.to_bytes(4) + KEY, b"ann")], skip=1)
         await commit(world)
     monkeypatch.setattr(reconciler, "READ_SECONDS", -1.0)
-    await world.settle(key := put_erasure(world))
-    assert read_phase(world, key) == "Searching"
-    await run_to_end(world, key, rounds=4)
+    key = put_erasure(world)
+    for percent in (100, 50, 100):  # the earlier topic has one chunk, and the present one has two
+        await world.settle(key)
+        assert (read_phase(world, key), f" {percent} %" in world.message(key)) == ("Searching", True)
+    await world.settle(key)
     assert world.status(key)["plan"]["schemaIds"] == [0, 1, 2]
     assert await read_values(world, world.live, 1) == []
 
@@ -349,3 +351,35 @@ async def test_a_lost_commit_may_have_had_the_key():
     world.restart()
     await world.settle(key := put_erasure(world, key=b"cyd"))
     assert world.status(key)["archives"][0]["damaged"]
+
+
+async def test_each_archive_hides_the_key_and_has_its_own_entry():
+    world = await make_world()
+    await world.settle(
+        second := world.put_archive("second", storage={"url": "s3://memory/second", "secretName": "bucket"})
+    )
+    entries = world.status(await erase(world))["archives"]
+    repositories = [await world.context.archives.open(world.resource(key)) for key in (ARCHIVE, second)]
+    assert {one["archiveId"]: one["amendments"] for one in entries} == {
+        one.identity.archive_id: one.catalog.amendments.count for one in repositories
+    }
+    assert [len(one.catalog.amendments.erased) for one in repositories] == [2, 2]
+
+
+async def test_an_archive_that_may_still_switch_to_this_kafka_is_awaited():
+    world = await make_world()
+    await world.writer.catalog.amend(NewTimeline(2, "another"))
+    assert (await world.try_reconcile(put_erasure(world))).retry_after == 10
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+async def test_a_schema_id_that_appears_after_the_search_is_hidden_too(is_compacted):
+    world = await make_world(COMPACTED if is_compacted else {})
+    world.merge(TOPIC_KEY, {"spec": FRAMED})
+    key = await await_approval(world)
+    if is_compacted:
+        await run_round(world, key)
+    write_record(world, 0, framed := b"\0\0\0\0\7" + KEY, None)
+    await run_to_end(world, key)
+    digests = {one.digest for one in await list_erased(world)}
+    assert digests == {erase_key("", form, (await list_erased(world))[0].ends).digest for form in (KEY, framed)}

@@ -1,5 +1,6 @@
 """The reading that several erasures share, and the tombstones that they write."""
 
+import asyncio
 import time
 from unittest.mock import Mock
 
@@ -61,6 +62,16 @@ async def test_damaged_headers_matter_only_in_a_record_that_may_have_the_key():
     await search_batches(data, [seek(b"bob", 0, 9)], "t-0")
     with pytest.raises(CorruptBatchError):
         await search_batches(data, [seek(b"ann", 0, 9)], "t-0")
+
+
+async def test_batches_without_the_keys_bytes_are_not_parsed_and_others_have_their_turn_between_them(monkeypatch):
+    monkeypatch.setattr(search_and_tombstones, "_TURN_SECONDS", -1.0)
+    monkeypatch.setattr(search_and_tombstones, "each_record", Mock(side_effect=AssertionError))
+    sought = seek(b"ann", 0, 9)
+    task = asyncio.create_task(search_batches(make_batches({0: b"bob"}, {1: b"bob"}), [sought], "t-0"))
+    await asyncio.sleep(0)
+    assert sought.search.position == 1
+    await task
 
 
 @pytest.fixture

@@ -6,8 +6,10 @@ import pytest
 
 from harness.simulated_engine.world import CLUSTER, NOW
 from sluice.engine.erasure import reconciler
+from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.kafka.feature_support import NOT_OFFERED
 from sluice.plan.erasure.compaction_settings import DIRTY_RATIO, LOWERED, MAX_LAG
 from sluice.plan.erasure.key_search import MOST_SCHEMAS
 from tests.unit.engine.erasure.erasures import (
@@ -20,6 +22,7 @@ from tests.unit.engine.erasure.erasures import (
     find_tombstones,
     has_secret,
     list_certificates,
+    make_erasure_world,
     make_filled_world,
     put_erasure,
     read_config,
@@ -266,3 +269,39 @@ async def test_a_deleted_erasure_keeps_a_result_that_it_has_reached(world):
 
 async def test_an_erasure_without_anything_to_follow_is_not_reconciled_again(world):
     assert await world.try_reconcile(put_erasure(world, key=b"unknown")) == Outcome()
+
+
+async def test_each_long_reading_first_lets_the_topics_other_erasures_join_it():
+    world = await make_filled_world(replayPolicy={"approvals": 1})
+    await world.settle(key := put_erasure(world))
+    put_erasure(world, "second", b"bob@example.com")
+    write_record(world, 1, b"other")
+    world.merge(TOPIC_KEY, {"spec": {"replayPolicy": None}})
+    assert [await reconcile_at(world, key, at) for at in (0, 0, 10)] == [Outcome(0.05), Outcome(7.1), Outcome(1)]
+    compact_all(world)
+    assert [await reconcile_at(world, key, 20) for _ in range(2)] == [Outcome(0.05)] * 2
+    await world.settle(key)
+    assert read_phase(world, key) == "ValuesErased"
+
+
+async def test_a_hold_just_before_the_tombstones_is_looked_at_again_immediately(world):
+    def hold_after_start():
+        if read_config(world) != COMPACTED:
+            world.put("RetentionHold", "case", {"topics": [TOPIC], "reason": "a lawsuit"})
+
+    world.customers.effect = hold_after_start
+    error = await world.try_reconcile(put_erasure(world))
+    assert (type(error), error.retry_after, find_tombstones(world)) == (WaitingError, 0.1, [])
+
+
+async def test_a_search_that_an_open_transaction_stops_is_repeated_soon(world):
+    write_record(world, 1, KEY, transaction=world.kafka.begin("shop"))
+    assert (await world.try_reconcile(put_erasure(world))).retry_after == 5
+
+
+@pytest.mark.parametrize("api", ["DescribeConfigs", "Fetch"])
+async def test_a_kafka_without_a_needed_request_is_reported_even_if_the_topic_is_empty(api):
+    world = make_erasure_world()
+    world.kafka.unsupported.add(api)
+    error = await world.try_reconcile(put_erasure(world, namespace="kafka"))
+    assert (type(error), error.code) == (KafkaRefusedError, NOT_OFFERED)

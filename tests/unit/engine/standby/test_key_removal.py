@@ -1,6 +1,9 @@
 """The search of a standby's replicas for erased keys, and the markers that close their segments."""
 
+from dataclasses import replace
 from datetime import timedelta
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -8,6 +11,7 @@ from harness.simulated_engine.world import edit_replies
 from sluice.archive.erased_keys import erase_key
 from sluice.engine.standby import key_removal
 from sluice.engine.standby.key_removal import remove_erased_keys
+from sluice.plan.archive.commits import PointTail
 from sluice.plan.standby.record import KeyRemoval
 from tests.unit.engine.standby.standby_passes import (
     add_copy,
@@ -218,3 +222,41 @@ async def test_deleted_offsets_are_passed():
     world.kafka.set_config("orders", {"cleanup.policy": "compact,delete"})
     world.kafka.delete_records("orders", 0, 1)
     assert await take_turn(world) is None
+
+
+async def test_a_slow_search_continues_where_its_turn_has_ended_and_is_not_taken_for_a_stall(monkeypatch):
+    world = await make_world(BOB, BOB)
+    monkeypatch.setattr(key_removal, "_FETCH_BYTES", 1)
+    monkeypatch.setattr(key_removal, "time", SimpleNamespace(monotonic=lambda: 60 * len(world.fetched)))
+    turns = [(await take_turn(world, 900), len(world.fetched)) for _ in range(6)]
+    assert turns == [(SEARCHING, 1)] * 5 + [(None, 1)]
+
+
+async def test_once_all_keys_were_seen_only_the_batches_with_their_bytes_are_parsed(monkeypatch):
+    world = await make_world(ANN, (b"dan", b"other"))
+    await erase(world, b"cat")
+    world.kafka.produce("orders", 0, (b"cat", None))
+    await take_turn(world)
+    for record in ((b"dan", b"other"), TOMBSTONE):
+        world.kafka.produce("orders", 0, record)
+    monkeypatch.setattr(key_removal, "each_record", parse := Mock(wraps=key_removal.each_record))
+    assert (await take_turn(world), parse.call_count) == (ROLLING, 1)
+
+
+async def test_a_value_in_the_middle_of_a_batch_is_awaited_until_it_is_compacted():
+    world = await make_world(BOB)
+    world.kafka.produce("orders", 0, ANN, TOMBSTONE, ANN, TOMBSTONE, BOB)
+    assert [await take_turn(world) for _ in range(2)] == [ROLLING] * 2
+    assert world.fetched == [world.log.leader]
+    compact(world)
+    assert await take_turn(world) is None
+
+
+async def test_the_search_waits_for_the_tail_of_a_failover():
+    world = await make_world(BOB)
+    newest = await world.writer.catalog.find_point()
+    tail = PointTail([newest.chunks[0]._replace(first=11, end=12)], {}, None)
+    approve_failover(world, last_commit=1, tail_commit=1)
+    found = await world.step.current.admin.describe_topics(["orders"])
+    await remove_erased_keys(world.step, replace(newest, point=replace(newest.point, tail=tail)), found)
+    assert (read_topic(world).key_removal, world.fetched) == (SEARCHING, [])

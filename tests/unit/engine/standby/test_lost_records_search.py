@@ -109,13 +109,19 @@ async def test_a_damaged_commit_does_not_hide_a_later_loss(world):
     assert await find_losses(world) == {"orders": (14, number - 1)}
 
 
-async def test_a_summary_leads_to_a_loss_in_its_last_commit(world):
-    while world.step.seen_commit < FAN_OUT - 1:
+@pytest.mark.parametrize("is_included", [False, True])
+async def test_the_commits_of_a_summary_are_read_only_for_a_loss_that_the_copy_does_not_include(world, is_included):
+    last = 2 * FAN_OUT
+    while world.step.seen_commit < last - 1:
         await archive(world, point=False)
     await lose(world, 14)
-    await world.writer.catalog.tree.summarize(cover_commits(1, FAN_OUT), 1)
-    set_notes(world, commit=FAN_OUT - 1)
-    assert await find_losses(world) == {"orders": (14, FAN_OUT - 1)}
+    await world.writer.catalog.tree.summarize(cover_commits(1, last), 2)
+    set_notes(world, commit=last if is_included else last - 1)
+    set_notes(world, "clicks", commit=FAN_OUT)
+    world.step.repository = await world.writer.reopen()
+    world.bucket().requests.clear()
+    assert await find_losses(world) == ({} if is_included else {"orders": (14, last - 1)})
+    assert (("get", commit_name(last - 9)) in world.bucket().requests) is not is_included
 
 
 async def test_the_groups_of_a_loss_include_those_that_had_vanished_and_not_expired(world):

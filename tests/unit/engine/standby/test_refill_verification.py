@@ -7,6 +7,7 @@ import pytest
 from sluice.archive.format.chain import commit_name
 from sluice.engine.standby import refill_verification
 from sluice.engine.standby.refill_verification import verify_refills
+from sluice.plan.archive.commits import DamagedCopy
 from sluice.plan.standby.refill_obstacles import INCOMPLETE
 from sluice.worker.restore import chunk_reader
 from tests.unit.engine.standby.standby_passes import RECORDS, add_copy, archive, identify, make_pass_world
@@ -125,3 +126,8 @@ async def test_a_damaged_commit_blocks_all_refills_without_an_error(world):
     world.step.repository = await world.writer.reopen()
     verified, obstacles = await verify(world)
     assert (verified, obstacles.keys(), commit_name(1) in obstacles["orders"]) == (set(), BOTH, True)
+
+
+async def test_damage_that_the_archive_has_recorded_blocks_its_topic_without_a_reading(world):
+    await world.writer.catalog.record_damage([DamagedCopy(identify(world), 10, 16, False, 1, 1)])
+    assert (await verify(world), list_read_packs(world)) == (({"clicks"}, {"orders": INCOMPLETE}), [1])

@@ -285,3 +285,30 @@ async def test_a_copy_that_its_residency_forbids_is_deleted_only_if_it_needs_no_
     assert await follow(world) == (["people"] if is_deleted else [])
     assert world.step.residency.forbidden == {"people"}
     assert bool(world.step.known.checks.refills) is (state == "erased")
+
+
+async def test_a_topic_that_the_archive_no_longer_knows_has_left_it(world):
+    change_topic(world, source_id="expired")
+    await note_archive_changes(world.step, (await read_newest(world))[0], {})
+    assert read_topic(world).archived_until == 1
+
+
+async def test_rejected_records_are_a_problem_and_suspend_the_compaction(world):
+    added = await add_copy(world, "people", config=COMPACTED)
+    set_notes(world, "people", is_refused=True)
+    await follow(world)
+    assert (len(world.step.problems), read_topic(world, "people").uncompacted_until) == (1, added.number)
+
+
+async def test_a_topic_without_positions_is_not_taken_for_one_that_scans_its_keys(world):
+    await add_copy(world, "mail", 2, has_other_records=True)
+    set_notes(world, "mail", scanned=11)
+    lose_position(world, "mail")
+    change_topic(world, outdated="why")
+    assert await follow(world) == ["orders"]
+
+
+async def test_a_failover_deletes_no_verified_copy_before_it_has_replaced_the_workers(world):
+    await erase(world)
+    request_failover(world)
+    assert (await follow(world), bool(world.step.known.checks.refills)) == ([], True)
