@@ -183,3 +183,11 @@ async def test_a_claim_that_goes_with_an_earlier_cluster_is_neither_used_nor_del
     with pytest.raises(WaitingError):
         await apply_pools(world, pool("nodes", 1, "standard"))
     assert list_deleted(world) == []
+
+
+async def test_a_restore_does_not_use_an_identity_that_has_outlived_its_volumes(world):
+    await change_identity(world, await begin(world, pool("nodes", 1)), bootstrapped=True)
+    world.kubernetes.delete(*FIRST_CLAIM, force=True)
+    cluster = make_cluster(nodePools=[pool("nodes", 1)], restoreFrom={"archive": {"name": "main"}})
+    with pytest.raises(UserError):
+        await ensure_identity(world.context, await load_objects(world, cluster))

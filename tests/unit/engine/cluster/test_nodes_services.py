@@ -188,3 +188,13 @@ async def test_a_node_is_present_while_it_has_a_stateful_set_or_a_volume_that_is
         of_node(CLAIM, 5, labels=OURS | {labels.NODE_ID: "5"}),
     )
     assert nodes_present(objects) == {0: "pool-0", 1: "pool-1", 5: ""}
+
+
+async def test_only_a_volume_without_a_stateful_set_or_a_pool_is_reported_as_orphaned(world):
+    async def is_reported():
+        return any("demo-b-100" in problem.message for problem in (await apply(world)).problems)
+
+    await apply(world, pools=[BROKERS])
+    assert not await is_reported()
+    world.kubernetes.delete("StatefulSet", "ns", "demo-b-100")
+    assert await is_reported()

@@ -244,3 +244,8 @@ async def test_the_record_of_a_broker_is_deleted_when_it_leaves_the_spec(world):
     put_record(world, 3)
     await move(world, leaving=[3])
     assert not world.exists(RECORD)
+
+
+async def test_traffic_is_sampled_while_replicas_move(world):
+    await move(world, leaving=[3])
+    assert len(world.context.traffic.samples_of(world.resource(CLUSTER)).history.slots) == 1
