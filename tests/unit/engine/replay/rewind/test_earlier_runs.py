@@ -12,7 +12,8 @@ from sluice.engine.replay.rewind.earlier_runs import explain_restored_rewind, re
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import RewindEntries, RewindEntry, RewindLedger, RewindState
 from sluice.plan.restored_topics import RestoredTopics
-from tests.unit.engine.replay.replays import JOB, find_topic_id, put_object
+from tests.unit.engine.replay.replays import JOB, find_topic_id, put_cluster, put_object
+from tests.unit.engine.replay.rewind.approvals import approve, request
 
 RENAMED = CLUSTER._replace(name="renamed")
 
@@ -129,8 +130,9 @@ async def test_only_a_restore_of_a_topic_in_which_the_group_was_moved_prevents_t
 
 
 async def test_a_rewind_that_was_only_planned_before_a_restore_continues(world, monkeypatch):
-    world.rewind.apply({"shift": -60})
-    await world.job.reconcile_until("Planned")
+    put_cluster(world, {}, replayPolicy={"approvals": 1})
+    await request(world, {"shift": -60})
+    approve(world)
     restore_topics(world, monkeypatch, {find_topic_id(world, "orders"): "new"})
     await world.job.reconcile_until("Completed")
 
