@@ -260,3 +260,17 @@ async def test_the_search_waits_for_the_tail_of_a_failover():
     found = await world.step.current.admin.describe_topics(["orders"])
     await remove_erased_keys(world.step, replace(newest, point=replace(newest.point, tail=tail)), found)
     assert (read_topic(world).key_removal, world.fetched) == (SEARCHING, [])
+
+
+async def test_a_rejected_reading_is_a_warning_and_no_error():
+    world = await make_world(BOB)
+    world.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
+    assert (await take_turn(world), len(read_warnings(world))) == (SEARCHING, 1)
+
+
+async def test_the_second_hiding_of_a_key_keeps_the_markers_that_were_written():
+    world = await make_world(ANN, TOMBSTONE)
+    for _ in range(3):
+        await take_turn(world, 20)
+    await erase(world, end=100)
+    assert await take_turn(world, 20) is COMPACTING

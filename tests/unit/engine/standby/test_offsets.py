@@ -6,6 +6,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from harness.simulated_engine.world import spy_on
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.standby.offsets import follow_offsets, renew_group_offsets
 from sluice.journal import audit
@@ -256,3 +257,24 @@ async def test_renewed_offsets_keep_their_metadata_and_a_group_without_any_gets_
     await renew_group_offsets(world.step.current)
     assert (world.asked["OffsetCommit"], world.offsets) == (1, {"billing": {FIRST: 3}})
     assert world.kafka.groups["billing"].commits[FIRST].metadata == "time"
+
+
+async def test_a_hole_in_the_map_of_a_copy_with_lost_records_is_marked(world):
+    change_topic(world, losses={1: PrimaryLoss(14, 1, start=START, groups={"books": SavedOffset(13, "")})})
+    world.map.missing = {13}
+    await follow_offsets(world.step, await take_point(world), None)
+    assert read_topic(world).outdated
+
+
+async def test_a_group_in_the_audit_log_causes_no_deletion_there(world):
+    await add_copy(world, audit.TOPIC)
+    point = await take_point(world, 12, audit.TOPIC, export=12)
+    await follow_offsets(world.step, point, point)
+    assert (read_starts(world, audit.TOPIC), world.offsets) == ([0], {"export": {(audit.TOPIC, 0): 2}})
+
+
+async def test_the_map_gets_the_positions_of_the_partitions_that_have_one(world):
+    del world.step.positions[TopicPartition(*SECOND)]
+    translate = spy_on(world.map, "translate")
+    await follow_offsets(world.step, await take_point(world), None)
+    assert [partition.partition for partition in translate.await_args.args[2]] == [0]

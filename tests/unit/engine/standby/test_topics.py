@@ -293,6 +293,18 @@ async def test_a_topic_that_the_archive_no_longer_knows_has_left_it(world):
     assert read_topic(world).archived_until == 1
 
 
+async def test_a_topic_that_was_deleted_for_a_refill_is_remembered_until_it_exists_again(world):
+    await follow(world)
+    await erase(world)
+    world.kafka.protected_settings.add("retention.ms")
+    world.step.known.lifted = {"retention.ms": "-1"}
+    for _ in range(2):
+        assert (await follow(world), world.step.known.checks.removed) == (["orders"], {"orders"})
+    world.kafka.protected_settings.clear()
+    await follow(world)
+    assert (await follow(world), world.step.known.checks.removed) == (["orders"], set())
+
+
 async def test_rejected_records_are_a_problem_and_suspend_the_compaction(world):
     added = await add_copy(world, "people", config=COMPACTED)
     set_notes(world, "people", is_refused=True)
