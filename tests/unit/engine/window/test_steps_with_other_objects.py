@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from harness.simulated_engine.world import refuse_writes
+from harness.simulated_engine.world import OWN_SLUICE, refuse_writes
 from sluice.api.objects import Key
 from sluice.engine.runtime.errors import WaitingError
 from sluice.kafka.admin.client import KafkaAdmin
@@ -52,6 +52,21 @@ async def test_records_that_no_broker_returns_are_kept_by_a_restore_whatever_the
     monkeypatch.setattr(KafkaAdmin, "each_batch_time", AsyncMock(return_value=ResultsByKey({})))
     await world.settle(window)
     assert read_retention_days(world) == world.now.timestamp() / 86_400 + 7
+
+
+async def test_a_restore_that_has_begun_is_not_planned_again_and_its_own_changes_are_no_reset(world):
+    window = await open_window(world)
+    world.deliver(restore_topic(world, window))
+    world.deny("AlterConfigs", "Topic", "orders")
+    await world.reconcile(window)
+    begun = world.resource(window).status.restored
+    assert not begun.complete
+    world.kafka.super_users.add(OWN_SLUICE)
+    world.kafka.set_config("orders", {"retention.ms": str(begun.retention_ms)})
+    world.now += timedelta(hours=1)
+    await world.settle(window)
+    status = world.resource(window).status
+    assert (status.restored.at, status.restored.complete, status.settings_reset_at) == (begun.at, True, None)
 
 
 async def test_a_topic_object_whose_window_is_open_already_leaves_and_stops_no_other_deletion(world):
