@@ -82,7 +82,10 @@ def test_a_copy_is_kept(state):
 
 REMOVED = {
     "confirmed": ({"topic": make_topic(archived_until=8), "wanted": None, "removed": ["orders-id"]}, AT_ONCE),
-    "internal": ({"topic": make_topic("__consumer_offsets", target_id="orders-copy", losses=LOSSES)}, AT_ONCE),
+    "internal": (
+        {"topic": make_topic("__consumer_offsets", target_id="orders-copy", losses=LOSSES), "wanted": None},
+        AT_ONCE,
+    ),
     "recreated on the primary": ({"wanted": make_archived(topic_id="new")}, AT_ONCE),
     "deleted on the standby": ({"found": None, "given_up": ["orders"]}, AT_ONCE),
     "recreated on the standby": ({"found": describe("new")}, AT_ONCE),
