@@ -26,8 +26,8 @@ that, the archive may contain a key's value but not the tombstone, and a restore
 writer then immediately copies the whole partition again (`begin_repair`), and restore points wait for that base. This
 is different from the repair of damaged chunks in `plan.archive.repairs`, which also writes bases.
 
-`worker.archiver.next_commit_state` applies these decisions, and `archive.duplicate_copy_choice` chooses between the
-resulting copies.
+`worker.archiver.next_commit_state` applies these decisions, and `archive.catalog.duplicate_copy_choice` chooses
+between the resulting copies.
 """
 
 from __future__ import annotations
