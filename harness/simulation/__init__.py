@@ -25,4 +25,13 @@ and printed as a story that runs as a test::
 ``kafka/``         the double of Kafka
 ``bucket.py``      the doubles of a bucket and a key manager
 =================  =====================================================================================
+
+Tests and benchmarks that draw no histories also use these modules:
+
+======================  ================================================================================
+``archive_builder.py``  builds an archive from given records, without Kafka
+``filled_archive.py``   an archive in memory that a test fills in place of the archive writer
+``played_kafka.py``     a stub of Kafka for tests of node management, which returns what the test sets
+``lifetime.py``         stops an operator after each of its effects in turn, to test that it recovers
+======================  ================================================================================
 """
