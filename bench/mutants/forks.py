@@ -17,10 +17,14 @@ def fork(work: Callable[[Connection], None]) -> tuple[int, Connection]:
     """Start a process, and return its id and the connection on which it reports."""
     receiver, sender = Pipe(duplex=False)
     sys.stdout.flush()
+    # Python ignores a KeyboardInterrupt in the functions that libraries register for forks, so a stop could get lost.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM})
     if process := os.fork():
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         sender.close()
         return process, receiver
     try:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         receiver.close()
         work(sender)
     except Exception:  # noqa: BLE001 - the parent notices the missing report
