@@ -3,7 +3,7 @@
 import pytest
 
 from harness.simulation.bucket import MemoryVault, make_root_key
-from sluice.archive.errors import ArchiveKeyError, BucketUnreachableError, NameTakenError
+from sluice.archive.errors import ArchiveKeyError, BucketUnreachableError, DamagedArchiveError, NameTakenError
 from sluice.archive.keys.keyrings import Keyrings
 from sluice.archive.keys.root_keys import SecretRootKey, compute_fingerprint
 from sluice.archive.store.interface import DAY_MS, HOUR_MS, BucketLock
@@ -229,3 +229,38 @@ async def test_only_a_rotation_moves_the_index_to_another_root_key_and_other_mon
     await keyrings.drop([A])
 
     assert await keyrings.list_roots() == {new_key.name}
+
+
+@pytest.mark.parametrize("make_root", [MemoryVault, make_root_key])
+async def test_a_rotation_that_is_complete_writes_no_keyring(make_root):
+    archive, keyrings = await start(A, FEBRUARY, root_key=make_root())
+    version, _ = await keyrings.read_destruction()
+    before = list_objects(archive, "keys")
+    await keyrings.rewrap(version)
+    await keyrings.rewrap()
+    assert list_objects(archive, "keys") == before
+
+
+async def test_versions_are_destroyed_only_after_the_months_of_other_processes_have_left_them():
+    archive, keyrings = await start(A, root_key=MemoryVault())
+    archive_id = archive.repository.identity.archive_id
+    await (await archive.reopen()).keyrings.ensure(["a"], [FEBRUARY.day])
+
+    await keyrings.destroy_versions(await archive.root_key.rotate(archive_id))
+
+    assert list(archive.root_key.versions[archive_id]) == [2]
+    assert await (await archive.reopen()).keyrings.find_present([A, FEBRUARY]) == {A, FEBRUARY}
+
+
+@pytest.mark.parametrize("folder", ["index", "2027-02"])
+async def test_no_version_is_destroyed_while_a_keyring_is_missing(folder):
+    archive, _ = await start(A, FEBRUARY, root_key=MemoryVault())
+    archive_id = archive.repository.identity.archive_id
+    for name in list_objects(archive, f"keys/{folder}"):
+        archive.bucket.lose(name)
+    keyrings = Keyrings(archive.store, archive_id, archive.root_key)
+
+    with pytest.raises(DamagedArchiveError):
+        await keyrings.destroy_versions(await archive.root_key.rotate(archive_id))
+
+    assert (list(archive.root_key.versions[archive_id]), list_numbers(archive, folder)) == ([1, 2], [])

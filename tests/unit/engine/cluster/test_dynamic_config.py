@@ -260,3 +260,40 @@ async def test_the_defaults_of_retention_are_changed_together_or_not_at_all(worl
 async def test_a_longer_default_is_neither_audited_nor_announced(world: World) -> None:
     assert "log.retention.ms" in (await apply_config(world, {"log.retention.ms": "-1"})).changed
     assert (world.events, world.read_audit()) == ([], [])
+
+
+@pytest.mark.parametrize("topic", ["never written", "own retention"])
+async def test_a_shorter_default_that_costs_no_topic_a_record_needs_no_confirmation(world: World, topic: str) -> None:
+    if topic == "never written":
+        world.kafka.delete_topic("orders")
+        world.kafka.create_topic("orders", replicas=1)
+    else:
+        world.kafka.set_config("orders", {"retention.ms": WEEK})
+    assert not (await apply_config(world, {"log.retention.ms": DAY})).problems
+    assert world.kafka.default_config["log.retention.ms"] == DAY
+
+
+async def test_a_shorter_default_is_announced_once_although_other_settings_change_with_it(world: World) -> None:
+    shorter = {"log.retention.ms": DAY}
+    config = {**shorter, "message.max.bytes": "2000000", "compression.type": "rar"}
+    result = await apply_config(world, config, allowShorterRetention=shorter)
+    assert (len(result.problems), len(world.events), len(world.read_audit())) == (1, 1, 1)
+    assert result.changed == {*OURS, *shorter, "message.max.bytes"}
+
+
+@pytest.mark.parametrize(("stale_answers", "unverified"), [(1, set()), (99, {2})])
+async def test_a_broker_gets_a_moment_to_hear_of_new_defaults(
+    world: World, stale_answers: int, unverified: set[int]
+) -> None:
+    await apply_config(world, {})
+    late = world.kafka.brokers[2]
+    late.earlier_defaults = dict(world.kafka.default_config)
+    world.asked.clear()
+
+    def catch_up(_: Any) -> None:
+        if world.asked["DescribeConfigs"] > (1 + stale_answers) * (1 + 3):
+            late.earlier_defaults = None
+
+    world.kafka.before_request = catch_up
+    result = await apply_config(world, {"message.max.bytes": "2000000"})
+    assert (result.unverified, len(result.problems)) == (unverified, len(unverified))

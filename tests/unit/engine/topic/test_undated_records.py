@@ -3,7 +3,12 @@
 import pytest
 
 from harness.simulation.kafka import NO_TIMESTAMP, NewRecord
+from sluice.api.retention import UntilConsumedBy
+from sluice.engine.topic.undated_records import add_undated_records
 from sluice.kafka import offset_at_time
+from sluice.plan.group.lag import BatchTime, PartitionEnds
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.topic.until_consumed import Backlog
 from tests.unit.engine.topic.retention import (
     KEY,
     commit,
@@ -86,3 +91,34 @@ async def test_undated_records_stay_after_other_partitions_have_used_up_the_reco
         await reconcile_later(world)
     assert find_start(world) == 200
     assert NOTE in world.message(KEY, TYPE)
+
+
+async def test_each_partition_gets_its_own_limit_and_only_undated_batches_get_another_time():
+    world = make_retention_world()
+    times = [[], [5, 6], [5, 6, NO_TIMESTAMP, 7], [NO_TIMESTAMP, 8, 9], [NO_TIMESTAMP], [5, 6]]
+    world.kafka.create_topic("orders", len(times), replicas=1)
+    places = [TopicPartition("orders", number) for number in range(len(times))]
+    _, unconsumed, mixed, undated_first, only_undated, consumed = places
+    for place, its_times in zip(places, times, strict=True):
+        if its_times:
+            world.kafka.produce(*place, *[NewRecord(timestamp=time) for time in its_times])
+    ends = {place: PartitionEnds(0, len(times[place.partition])) for place in places}
+    backlog = Backlog(
+        rule=UntilConsumedBy(groups=["billing"], at_most="7d"),
+        keep="1d",
+        ends=ends,
+        older={place: end for place, (_, end) in ends.items()},
+        committed={"billing": {mixed: 4, consumed: 1}},
+        batches={
+            unconsumed: BatchTime(0, 1, 4, False),
+            undated_first: BatchTime(0, 2, NO_TIMESTAMP, False),
+            only_undated: BatchTime(0, 0, NO_TIMESTAMP, False),
+        },
+    )
+    admin = await world.admin()
+    topic = (await admin.describe_topics())["orders"]
+
+    found = await add_undated_records(admin, topic, backlog, {unconsumed: 0, mixed: 0, undated_first: 1, consumed: 0})
+
+    assert found.limits == {mixed: (2, True), undated_first: (0, True), only_undated: (0, True), consumed: (1, False)}
+    assert [batch.timestamp_ms for batch in found.batches.values()] == [4, 8, NO_TIMESTAMP]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import random
 from collections import Counter
+from collections.abc import Iterable
+from itertools import chain, product
 
 import pytest
 from hypothesis import given
@@ -115,3 +117,33 @@ def test_dropping_keeps_the_most_racks_and_no_other_choice_in_a_partition_would_
             is_apart, would_be_apart = (racks[other] != racks[leader] for other in (kept, dropped))
             assert leader == before.replicas[0]
             assert is_apart > would_be_apart or (is_apart == would_be_apart and load[kept] - load[dropped] < 2)
+
+
+def sum_squared_loads(placements: Iterable[tuple[int, ...]]) -> int:
+    """It is smallest if the brokers' numbers of replicas are as even as possible."""
+    return sum(count**2 for count in Counter(chain.from_iterable(placements)).values())
+
+
+@pytest.mark.parametrize("racks", ["abcdef", "aabbcc"])
+def test_no_combination_of_other_choices_would_leave_the_brokers_more_even(racks: str) -> None:
+    chance = random.Random(2)  # noqa: S311 - it has to be repeatable
+    for _ in range(150):
+        current = [partition(number, *chance.sample(range(6), 3)) for number in range(7)]
+        choices = []
+        for leader, *followers in (before.replicas for before in current):
+            apart = [follower for follower in followers if racks[follower] != racks[leader]]
+            choices.append([(leader, follower) for follower in apart])
+        placed = place_replicas(current, 2, brokers(*racks))
+        assert all(placed[number] in possible for number, possible in enumerate(choices))
+        assert sum_squared_loads(placed.values()) == min(map(sum_squared_loads, product(*choices)))
+
+
+def test_evening_out_never_copies_data_or_returns_to_a_broker_that_is_gone() -> None:
+    chance = random.Random(3)  # noqa: S311 - it has to be repeatable
+    for _ in range(150):
+        current = [partition(number, *chance.sample(range(6), chance.choice((2, 4, 5)))) for number in range(7)]
+        placed = place_replicas(current, 3, brokers(*"aabbc"))
+        for before in current:
+            old, new = set(before.replicas), set(placed[before.id])
+            assert len(placed[before.id]) == len(new) == 3
+            assert new > old if len(old) < 3 else new <= old - {5}

@@ -54,7 +54,7 @@ class Stage:
     ``answers`` has the fields of the next responses for each offset. With None, a response leaves out the partition.
     """
 
-    settings = None
+    settings, places = None, (PLACE,)
 
     def __init__(self, monkeypatch):
         self.bucket, self.answers, self.start_offset, self.end = MemoryBucket(), defaultdict(list), 2, 10
@@ -87,7 +87,7 @@ class Stage:
         await chain.fence(store, 0)
         self.names = {TOPIC_ID: "orders"}
         position = position._replace(caught_up_ms=read_clock_ms())
-        await chain.commit(replace(chain.head, names=self.names, positions={PLACE: position}))
+        await chain.commit(replace(chain.head, names=self.names, positions=dict.fromkeys(self.places, position)))
         packs = PackUploads(store, ARCHIVE_ID, tuple, chain.clock, TransferWindow(1000))
         self.session = WriterSession(assignment, chain, packs, PointHistory(), {}, self, lambda: None, self._topics)
         self.now = start_stopwatch()
@@ -112,7 +112,8 @@ class Stage:
             raise self.failure
         found = WriterSurvey(time_ms=time_ms)
         if self.is_readable and topics.names:
-            found.partitions[PLACE] = SurveyedPartition(("broker", 1), self.start_offset, self.end, EPOCH, False, 10**9)
+            seen = SurveyedPartition(("broker", 1), self.start_offset, self.end, EPOCH, False, 10**9)
+            found.partitions |= dict.fromkeys(self.places, seen)
         if with_point and self.points:
             self.points -= 1
             topic = TopicAtPoint(topic_id=TOPIC_ID, name="orders", replicas=1, config={}, starts=[0], ends=[self.end])
@@ -340,3 +341,21 @@ async def test_a_divergence_is_ignored_if_a_survey_moves_the_partition_while_it_
     assert [gap for commit in await stage.read_commits() for gap in commit.gaps] == [
         Gap(PLACE, 10, 12, GapCause.EXPIRED)
     ]
+
+
+@pytest.mark.parametrize(("bytes_short_of_half", "is_stuck"), [(0, False), (1, True)])
+@in_virtual_time
+async def test_a_partition_is_not_stuck_if_another_one_has_filled_the_response(
+    stage, monkeypatch, bytes_short_of_half, is_stuck
+):
+    async def fetch(_connection, topics, size, _wait_ms):
+        await asyncio.sleep(0.3)
+        incomplete_batch = memoryview(bytearray((bytes(8) + size.to_bytes(4)).ljust(size // 2 - bytes_short_of_half)))
+        nothing = FetchedPartition(topics[0][0], 0, 0, (), memoryview(b""), 0, stage.end, None, -1)
+        return [nothing._replace(partition=1, records=incomplete_batch), nothing]
+
+    stage.end, stage.places = 11, (PLACE, PartitionId(TOPIC_ID, 1))
+    monkeypatch.setattr(fetch_and_commit_loop, "fetch_partitions", fetch)
+    await stage.start()
+    await stage.run_until(25)
+    assert (PLACE in stage.chain.head.stuck) is is_stuck

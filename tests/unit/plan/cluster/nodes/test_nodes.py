@@ -265,3 +265,28 @@ def test_a_listener_is_served_at_its_previous_port_until_no_node_has_it() -> Non
     running = [pod(tls=9094, scram=9093), stateful_set(tls=9094, scram=9093), pod(tls=9093, scram=9094, gone=9099)]
     assert previous_ports(listeners, running) == {"tls": [9093], "scram": [9094]}
     assert previous_ports(listeners, [*running[:2], {"spec": {}}]) == {}
+
+
+def test_nodes_are_ordered_by_id_and_one_of_the_spec_is_never_left_over() -> None:
+    brokers = NodePool(name="b", roles=[Role.BROKER], replicas=1, storage=Storage(size="1Gi"))
+    existing = {201: "gone", 200: "gone", 100: "b", 4: "n", 3: "n"}
+    found = plan_nodes("demo", "here", [brokers, POOL], {"n": 0, "b": 100}, existing, stopped=[100])
+    assert found.nodes == [
+        Node(cluster="demo", namespace="here", pool=brokers if id_ == 100 else POOL, id=id_) for id_ in (*range(5), 100)
+    ]
+    assert (found.leaving, [node.id for node in found.leftover]) == ({3, 4}, [200, 201])
+
+
+def make_service(name: str, *node_ports: int | None) -> dict[str, Any]:
+    ports = [{"port": 9095} | ({"nodePort": port} if port else {}) for port in node_ports]
+    return {"metadata": {"name": name}, "spec": {"type": "NodePort"} | ({"ports": ports} if ports else {})}
+
+
+@pytest.mark.parametrize(("wanted", "is_blocking"), [((30100, None), False), ((30100, 30102), True)])
+def test_a_service_with_several_ports_blocks_if_any_of_them_changes(
+    wanted: tuple[int | None, ...], is_blocking: bool
+) -> None:
+    holder = make_service("a", 30100, 30101)
+    present = [make_service("without-ports"), make_service("without-node-port", None), holder]
+    desired = [make_service("a", *wanted), make_service("b", 30101)]
+    assert find_blocking_services(desired, present) == ([holder] if is_blocking else [])
