@@ -456,3 +456,17 @@ async def test_an_erased_key_without_records_remains_until_its_erasure_is_certai
         await archive.catalog.amend(ReplacedKey(key, "", 0, ("erasure",)))
 
     assert not await is_forgotten(archive, [("deleted", 0, 1)], removed=[] if obstacle == "not rewritten" else [0])
+
+
+async def test_summarized_commits_of_other_days_are_not_read(monkeypatch):
+    monkeypatch.setattr(replaced_objects, "_MOST_DAYS", 1)
+    archive, (earlier,) = await write_days(1)
+    await summarize(archive)
+    newest = (await write_day(archive, 2, orders="x")).chunks[0].pack.name
+    await rewrite(archive)
+    archive.bucket.lose(commit_name(1))
+    archive.repository = await archive.reopen()
+
+    await clean_up(archive)
+
+    assert list_copies(archive) & {earlier, newest} == {earlier}
