@@ -337,6 +337,24 @@ async def test_a_pack_remains_for_another_topic_and_for_a_chunk_that_no_listing_
     assert [one.chunks[0].pack.name in list_copies(archive) for one in (shared, late)] == [False, True]
 
 
+async def test_the_search_for_replaced_packs_does_not_decode_the_chunks_of_other_topics(monkeypatch):
+    archive, _ = await write_days(1)
+    await write_day(archive, 1, orders="x", clicks="x")
+    await rewrite(archive)
+    copies, decoded = await shorten(archive), set()
+    decode = archive.catalog.commit_chain.decode
+
+    def note_topics(*arguments, **options):
+        commit = decode(*arguments, **options)
+        decoded.update(chunk.key.topic_id for chunk in commit.chunks)
+        return commit
+
+    monkeypatch.setattr(archive.catalog.commit_chain, "decode", note_topics)
+    await delete(archive, copies)
+
+    assert decoded == {"orders"}
+
+
 async def test_summarized_commits_of_topics_with_different_expiries_lose_their_replaced_packs():
     archive, (first,) = await write_days(1)
     await rewrite(archive)

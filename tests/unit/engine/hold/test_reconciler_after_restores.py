@@ -125,6 +125,12 @@ async def test_the_audit_log_knows_the_holds_in_force_and_the_ends_of_the_others
     assert [len(await read_hold_ends(context, admin, key)) for key in (released, expired, lasting)] == [1, 1, 0]
 
 
+async def test_the_audit_log_has_no_previous_policy_for_a_topic_whose_policy_was_already_empty(world):
+    world.kafka.topics["plain"].config["cleanup.policy"] = ""
+    await world.settle(put_hold(world, topics=("orders", "plain")))
+    assert await read_previous_policies(world.context, await world.admin()) == {"orders": "compact,delete"}
+
+
 async def test_an_ended_hold_that_has_to_wait_stops_no_other_end(world):
     lost, waiting, other = put_hold(world, "lost"), put_hold(world, "a-waiting"), put_hold(world, "other", ("plain",))
     await world.settle(lost, waiting, other)

@@ -8,7 +8,7 @@ import pytest
 
 from harness.simulated_engine.world import CLUSTER, NOW, World, refuse_writes
 from harness.simulation.kubernetes import ApiError
-from sluice.api.objects import Key
+from sluice.api.objects import Key, parse
 from sluice.api.reasons import Reason
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.deletion import finalize_resources, find_deletion_deadline
@@ -169,6 +169,12 @@ async def test_reading_an_object_again_brings_its_deletion_to_the_index(world):
     with pytest.raises(ChangedError):
         await read_fresh(world.context, known)
     assert world.context.index.get(known.key) is None
+
+
+async def test_an_object_whose_spec_can_only_partly_be_read_is_still_confirmed(world):
+    key = world.put("Topic", "a", {"partitions": 2, "deletionPolicy": "FromALaterRelease"})
+    known = parse(world.get(key), to_stop=True)
+    assert await read_fresh(world.context, known) == known
 
 
 async def test_the_finalizers_of_a_later_object_with_the_same_name_are_left_alone(world):

@@ -7,7 +7,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.holds import own_settings_in, read_held_topics
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.engine.topic.config_changes import apply_config_changes
+from sluice.engine.topic.config_changes import ConfigRefusedError, apply_config_changes
 from sluice.engine.topic.observation import add_defaults, find_ever_written
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.journal import audit
@@ -51,6 +51,18 @@ async def test_a_request_is_not_repeated_if_smaller_parts_cannot_help(world, cha
     assert world.asked["IncrementalAlterConfigs"] == 1
 
 
+async def test_no_key_counts_as_refused_if_kafka_accepts_each_part_on_its_own(world):
+    def accept_one_key_at_a_time(call):
+        has_several = call.writes and any(len(resource.configs) > 1 for resource in call.request.resources)
+        world.kafka.refuses = {call.api: "POLICY_VIOLATION"} if has_several else {}
+
+    admin = await world.admin()
+    world.kafka.before_request = accept_one_key_at_a_time
+    errors = await apply_config_changes(admin, {"a": SEGMENTS | {AGE: "5"}})
+    assert not isinstance(errors.get("a"), ConfigRefusedError)
+    assert (read_configs(world)[0], world.asked["IncrementalAlterConfigs"]) == (SEGMENTS | {AGE: "5"}, 3)
+
+
 async def test_a_hold_that_begins_after_the_plan_stops_only_the_changes_that_it_locks(world):
     configs = {"a": {POLICY: "compact", **SEGMENTS}, "b": SEGMENTS, "c": {POLICY: "compact"}, "d": {}}
     keys = [world.put("Topic", name, {"config": config}) for name, config in configs.items()]
@@ -87,6 +99,12 @@ async def test_a_topic_whose_settings_cannot_be_read_is_not_changed_and_stops_no
     world.deny("DescribeConfigs", "Topic", "a")
     assert isinstance((await world.reconcile(*keys))[keys[0]], KafkaRefusedError)
     assert read_configs(world)[:2] == [{}, {AGE: "5"}]
+
+
+async def test_a_topic_without_settings_needs_no_permission_to_read_them(world):
+    key = world.put("Topic", "a", {})
+    world.deny("DescribeConfigs", "Topic", "a")
+    assert await world.try_reconcile(key) == Outcome()
 
 
 async def test_an_empty_topic_gets_a_shorter_retention_although_its_confirmation_is_used_up(world):

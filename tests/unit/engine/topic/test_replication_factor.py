@@ -198,6 +198,18 @@ async def test_a_broker_sends_a_few_large_partitions_of_all_topics_at_a_time(wor
     assert {world.condition(key) for key in keys} == {("True", "Ready")}
 
 
+@pytest.mark.parametrize("running", [MOST_AT_ONCE - 1, MOST_AT_ONCE])
+async def test_the_disks_are_not_measured_for_a_topic_while_no_further_move_may_begin(
+    world: World, running: int
+) -> None:
+    for partition in world.kafka.create_topic("others", placements=[[1]] * running).partitions:
+        world.kafka.reassign(*partition.place, [1, 2])
+    key = grows(world, "orders")
+    await world.reconcile(key)
+    assert world.condition(key) == ("False", "Reassigning")
+    assert bool(world.asked["DescribeLogDirs"]) is (running < MOST_AT_ONCE)
+
+
 async def test_a_topic_without_room_for_more_replicas_says_who_lacks_how_much_and_holds_up_no_other(
     world: World,
 ) -> None:

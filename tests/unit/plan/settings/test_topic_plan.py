@@ -1,9 +1,9 @@
-"""The plan of a restored topic, which keeps a longer retention while its consumers catch up."""
+"""The plan of a topic that has to wait: for consumers to catch up after a restore, or for its turn to get replicas."""
 
 import pytest
 
 from sluice.api.objects import parse
-from sluice.plan.kafka_types import ConfigValue, PartitionDescription, TopicDescription
+from sluice.plan.kafka_types import Broker, ConfigValue, PartitionDescription, TopicDescription
 from sluice.plan.settings.temporary_topic_overrides import Override
 from sluice.plan.settings.topic_plan import plan_with_constraints
 from sluice.plan.topic.changes import ObservedTopic
@@ -51,3 +51,10 @@ def test_a_spec_that_repeats_the_previous_default_needs_confirmation_to_end_the_
     in_kafka = ObservedTopic(topic=ORDERS, config=settings(retention_ms="3000"), written=True)
     overrides = [Override(found.key, {AGE: ConfigValue("1000", overridden=False)})]
     assert plan_with_constraints(found, found.spec, CLUSTER, in_kafka, overrides, [], resizes=True).refused == {AGE}
+
+
+@pytest.mark.parametrize("has_turn", [False, True])
+def test_a_topic_gets_more_replicas_only_when_it_is_its_turn(has_turn):
+    found, brokers = parse(topic(replicas=2)), [Broker(number, "host", 9092) for number in range(2)]
+    plan = plan_with_constraints(found, found.spec, CLUSTER, ObservedTopic(topic=ORDERS), [], brokers, resizes=has_turn)
+    assert (plan.placements, plan.reassigning) == (({0: (0, 1)}, False) if has_turn else ({}, True))
