@@ -7,7 +7,7 @@ A draw consists of 100 mutations of the functions in ``guards.toml`` that no ear
 the unit tests that execute its line run for at most two minutes of CPU time, until one fails. The failure is a catch
 if the test fails again on its own, and passes without the mutation. A timeout is never a catch.
 
-The first run measures which lines each test executes, which takes about 50 minutes of CPU time. Later runs measure
+The first run measures which lines each test executes, which takes about 40 minutes of CPU time. Later runs measure
 only new and changed test functions. If you change a helper or a fixture, add --measure-again.
 
 To write tests, use these modes, which record no results:

@@ -39,6 +39,7 @@ def read_section(name: str) -> str:
         "simulation",
         "production",
         "times",
+        "mutants",
         "tests",
     ],
 )
