@@ -48,8 +48,8 @@ def records(*bounds):
     return {"records": memoryview(data)}
 
 
-class Stage:
-    """A session that commits every 10 s, and plays its broker. Times are seconds since the start of the session.
+class ScriptedBroker:
+    """A broker with a writer's session that commits every 10 s. Times are seconds since the start of the session.
 
     ``answers`` has the fields of the next responses for each offset. With None, a response leaves out the partition.
     """
@@ -138,116 +138,116 @@ class Stage:
 
 
 @pytest.fixture
-def stage(monkeypatch):
-    return Stage(monkeypatch)
+def broker(monkeypatch):
+    return ScriptedBroker(monkeypatch)
 
 
 @pytest.mark.parametrize(("points", "times"), [(0, [10, 20, 30]), (1, [0, 16, 26])])
 @in_virtual_time
-async def test_after_a_restore_point_a_commit_waits_for_the_next_point(stage, points, times):
-    stage.points = points
-    await stage.start()
-    await stage.run_until(31)
-    first, second, _ = await stage.read_commits()
-    assert stage.commits == times
-    assert second.spare_bytes == len(stage.bucket.read(f"commits/{first.number:020}"))
+async def test_after_a_restore_point_a_commit_waits_for_the_next_point(broker, points, times):
+    broker.points = points
+    await broker.start()
+    await broker.run_until(31)
+    first, second, _ = await broker.read_commits()
+    assert broker.commits == times
+    assert second.spare_bytes == len(broker.bucket.read(f"commits/{first.number:020}"))
 
 
 @pytest.mark.parametrize(
     ("failure", "offsets"), [(None, [15]), (KafkaUnreachableError("no answer"), [15]), (ValueError(), [])]
 )
 @in_virtual_time
-async def test_a_last_commit_has_the_fetched_records_unless_the_failure_is_unexpected(stage, failure, offsets):
-    stage.answers[10] = [records(10, 15)]
-    await stage.start()
-    await stage.run_until(2.5)
-    stage.bucket.before, stage.failure = lambda *_: asyncio.sleep(2), failure
+async def test_a_last_commit_has_the_fetched_records_unless_the_failure_is_unexpected(broker, failure, offsets):
+    broker.answers[10] = [records(10, 15)]
+    await broker.start()
+    await broker.run_until(2.5)
+    broker.bucket.before, broker.failure = lambda *_: asyncio.sleep(2), failure
     if failure is None:
-        stage.session.end()
+        broker.session.end()
     else:
-        stage.answers[15] = [{"error": NOT_LEADER}]
-    assert await asyncio.gather(stage.task, return_exceptions=True) == [failure]
-    stage.bucket.before = None
-    assert [chunk.end for commit in await stage.read_commits() for chunk in commit.chunks] == offsets
-    assert (stage.chain.head.number, stage.commits, stage.fetches[-1][0] <= 3) == (2 + len(offsets), [], True)
+        broker.answers[15] = [{"error": NOT_LEADER}]
+    assert await asyncio.gather(broker.task, return_exceptions=True) == [failure]
+    broker.bucket.before = None
+    assert [chunk.end for commit in await broker.read_commits() for chunk in commit.chunks] == offsets
+    assert (broker.chain.head.number, broker.commits, broker.fetches[-1][0] <= 3) == (2 + len(offsets), [], True)
 
 
 @in_virtual_time
-async def test_a_cancelled_session_leaves_no_task_and_no_upload(stage):
-    stage.answers[10] = [records(10, 90)]
-    await stage.start()
-    stage.bucket.before = lambda *_: asyncio.sleep(60)
-    await stage.run_until(2)
-    stage.task.cancel()
-    await asyncio.wait([stage.task])
+async def test_a_cancelled_session_leaves_no_task_and_no_upload(broker):
+    broker.answers[10] = [records(10, 90)]
+    await broker.start()
+    broker.bucket.before = lambda *_: asyncio.sleep(60)
+    await broker.run_until(2)
+    broker.task.cancel()
+    await asyncio.wait([broker.task])
     assert asyncio.all_tasks() == {asyncio.current_task()}
-    stage.tails.close.assert_awaited_once()
+    broker.tails.close.assert_awaited_once()
 
 
 @in_virtual_time
-async def test_the_next_session_continues_a_repair_where_the_last_commit_has_it(stage):
+async def test_the_next_session_continues_a_repair_where_the_last_commit_has_it(broker):
     wanted = Repair(2, 8, 1)
-    stage.repairs, stage.answers[2] = {PLACE: (wanted,)}, [records(2, 5)]
-    await stage.start()
-    await stage.run_until(9)
-    assert stage.session.committed_repairs == {}
-    await stage.run_until(11)
-    assert stage.session.committed_repairs == {PLACE: RepairProgress(Repair(5, 8, 1), (wanted,))}
+    broker.repairs, broker.answers[2] = {PLACE: (wanted,)}, [records(2, 5)]
+    await broker.start()
+    await broker.run_until(9)
+    assert broker.session.committed_repairs == {}
+    await broker.run_until(11)
+    assert broker.session.committed_repairs == {PLACE: RepairProgress(Repair(5, 8, 1), (wanted,))}
 
 
 @pytest.mark.parametrize(
     ("change", "offsets"), [("fetched", {NAME: 10}), ("replaced", {NAME: 7}), ("unreadable", {}), ("left", {})]
 )
 @in_virtual_time
-async def test_the_group_gets_only_offsets_that_are_archived_in_a_topic_that_kafka_still_has(stage, change, offsets):
-    stage.answers[10] = [{"diverging": EpochEnd(EPOCH, 7)} if change == "replaced" else records(10, 15)]
-    await stage.start()
-    await stage.run_until(0.5)
-    stage.bucket.before = lambda *_: asyncio.sleep(60)
-    stage.is_readable = change != "unreadable"
+async def test_the_group_gets_only_offsets_that_are_archived_in_a_topic_that_kafka_still_has(broker, change, offsets):
+    broker.answers[10] = [{"diverging": EpochEnd(EPOCH, 7)} if change == "replaced" else records(10, 15)]
+    await broker.start()
+    await broker.run_until(0.5)
+    broker.bucket.before = lambda *_: asyncio.sleep(60)
+    broker.is_readable = change != "unreadable"
     if change == "left":
-        stage.names = {}
-    await stage.run_until(10.5)
-    assert stage.group_offsets[-1] == offsets
+        broker.names = {}
+    await broker.run_until(10.5)
+    assert broker.group_offsets[-1] == offsets
 
 
 @in_virtual_time
-async def test_a_writer_continues_if_it_cannot_commit_to_its_group(stage):
-    stage.alter_group_offsets = AsyncMock(side_effect=KafkaUnreachableError("no coordinator"))
-    await stage.start()
-    await stage.run_until(21)
-    assert stage.commits == [10, 20]
+async def test_a_writer_continues_if_it_cannot_commit_to_its_group(broker):
+    broker.alter_group_offsets = AsyncMock(side_effect=KafkaUnreachableError("no coordinator"))
+    await broker.start()
+    await broker.run_until(21)
+    assert broker.commits == [10, 20]
 
 
 @in_virtual_time
-async def test_a_point_waits_half_an_interval_for_an_open_transaction_and_then_gets_its_tail(stage):
-    stage.points, stage.end, stage.stable_end = 1, 20, 10
-    await stage.start()
-    await stage.run_until(9)
-    assert stage.commits == [5]
-    stage.tails.copy.assert_awaited_once()
+async def test_a_point_waits_half_an_interval_for_an_open_transaction_and_then_gets_its_tail(broker):
+    broker.points, broker.end, broker.stable_end = 1, 20, 10
+    await broker.start()
+    await broker.run_until(9)
+    assert broker.commits == [5]
+    broker.tails.copy.assert_awaited_once()
 
 
 @pytest.mark.parametrize(("end", "answer", "second"), [(20, (10, 15), 0), (15, (10, 15), 1), (20, (5, 10), 1)])
 @in_virtual_time
 async def test_the_next_fetch_follows_immediately_only_if_the_last_has_advanced_and_more_waits(
-    stage, end, answer, second
+    broker, end, answer, second
 ):
-    stage.end, stage.answers[10] = end, [{}, records(*answer)]
-    await stage.start()
-    await stage.run_until(1.5)
-    assert stage.fetches[2] == (second, answer[1])
+    broker.end, broker.answers[10] = end, [{}, records(*answer)]
+    await broker.start()
+    await broker.run_until(1.5)
+    assert broker.fetches[2] == (second, answer[1])
 
 
 @in_virtual_time
-async def test_a_full_copy_is_fetched_without_pauses_and_stops_at_its_end(stage):
-    stage.answers |= {2: [records(2, 4)], 4: [records(4, 6, 9)]}
-    await stage.start(WITH_FULL_COPY)
-    await stage.run_until(11)
-    (commit,) = await stage.read_commits()
-    assert stage.fetches[:4] == [(0, 10), (0, 2), (0, 10), (0, 4)]
+async def test_a_full_copy_is_fetched_without_pauses_and_stops_at_its_end(broker):
+    broker.answers |= {2: [records(2, 4)], 4: [records(4, 6, 9)]}
+    await broker.start(WITH_FULL_COPY)
+    await broker.run_until(11)
+    (commit,) = await broker.read_commits()
+    assert broker.fetches[:4] == [(0, 10), (0, 2), (0, 10), (0, 4)]
     assert [(chunk.first, chunk.end, chunk.base) for chunk in commit.chunks] == [(2, 6, True)]
-    assert (commit.positions[PLACE].offset, stage.last_epoch) == (10, EPOCH)
+    assert (commit.positions[PLACE].offset, broker.last_epoch) == (10, EPOCH)
 
 
 @pytest.mark.parametrize(
@@ -255,55 +255,55 @@ async def test_a_full_copy_is_fetched_without_pauses_and_stops_at_its_end(stage)
     [(10, {}, False), (11, {}, True), (11, {2: [records(2, 6)]}, True), (11, {10: [records(10, 11)]}, False)],
 )
 @in_virtual_time
-async def test_a_partition_is_stuck_while_it_is_behind_and_gets_no_new_records(stage, end, answers, is_stuck):
-    stage.end = end
-    await stage.start(WITH_FULL_COPY)
-    await stage.run_until(12.5)
-    stage.answers |= {offset: list(its) for offset, its in answers.items()}
-    await stage.run_until(13.5)
-    stage.session.end()
-    await stage.task
-    assert stage.chain.head.stuck == ({PLACE: "stands still"} if is_stuck else {})
+async def test_a_partition_is_stuck_while_it_is_behind_and_gets_no_new_records(broker, end, answers, is_stuck):
+    broker.end = end
+    await broker.start(WITH_FULL_COPY)
+    await broker.run_until(12.5)
+    broker.answers |= {offset: list(its) for offset, its in answers.items()}
+    await broker.run_until(13.5)
+    broker.session.end()
+    await broker.task
+    assert broker.chain.head.stuck == ({PLACE: "stands still"} if is_stuck else {})
 
 
 @in_virtual_time
-async def test_a_fetch_for_a_full_copy_confirms_no_position_for_a_restore_point(stage):
-    stage.points, stage.answers[10] = 1, [None] * 4
-    await stage.start(WITH_FULL_COPY)
-    await stage.run_until(9)
-    assert stage.commits == [3]
+async def test_a_fetch_for_a_full_copy_confirms_no_position_for_a_restore_point(broker):
+    broker.points, broker.answers[10] = 1, [None] * 4
+    await broker.start(WITH_FULL_COPY)
+    await broker.run_until(9)
+    assert broker.commits == [3]
 
 
 @pytest.mark.parametrize("answer", [{"error": NOT_LEADER}, {"records": memoryview(bytearray(b"\0" * 11 + b"\1" * 99))}])
 @pytest.mark.parametrize("recovers", [False, True])
 @in_virtual_time
-async def test_an_error_or_a_corrupt_batch_suspends_a_partition_until_a_survey(stage, answer, recovers):
-    stage.answers[10] = [answer] * (1 if recovers else 9)
-    await stage.start()
-    await stage.run_until(10.5)
-    assert stage.surveys == [0, 1, 10]
-    assert (list(stage.chain.head.stuck), len(stage.fetches) > 5) == ([] if recovers else [PLACE], recovers)
+async def test_an_error_or_a_corrupt_batch_suspends_a_partition_until_a_survey(broker, answer, recovers):
+    broker.answers[10] = [answer] * (1 if recovers else 9)
+    await broker.start()
+    await broker.run_until(10.5)
+    assert broker.surveys == [0, 1, 10]
+    assert (list(broker.chain.head.stuck), len(broker.fetches) > 5) == ([] if recovers else [PLACE], recovers)
 
 
 @pytest.mark.parametrize(("refusals", "stuck"), [(1, []), (9, [PLACE])])
 @in_virtual_time
-async def test_an_offset_that_is_out_of_range_is_a_problem_only_if_a_survey_does_not_settle_it(stage, refusals, stuck):
-    stage.answers[10] = [{"error": OFFSET_OUT_OF_RANGE}] * refusals
-    await stage.start()
-    await stage.run_until(0.5)
-    stage.is_readable = refusals > 1
-    await stage.run_until(10.5)
-    assert (stage.surveys[:2], list(stage.chain.head.stuck)) == ([0, 1], stuck)
-    assert len(stage.fetches) <= (1 if refusals == 1 else 4)
+async def test_an_offset_that_is_out_of_range_is_a_problem_only_if_a_survey_does_not_settle_it(broker, refusals, stuck):
+    broker.answers[10] = [{"error": OFFSET_OUT_OF_RANGE}] * refusals
+    await broker.start()
+    await broker.run_until(0.5)
+    broker.is_readable = refusals > 1
+    await broker.run_until(10.5)
+    assert (broker.surveys[:2], list(broker.chain.head.stuck)) == ([0, 1], stuck)
+    assert len(broker.fetches) <= (1 if refusals == 1 else 4)
 
 
 @pytest.mark.parametrize(("epoch", "end", "is_replaced"), [(UNKNOWN, 9, True), (UNKNOWN, 10, False), (EPOCH, 9, False)])
 @in_virtual_time
-async def test_a_shorter_log_is_copied_again_if_no_epoch_shows_where_it_differs(stage, epoch, end, is_replaced):
-    stage.end, stage.answers[10] = end, [{"error": OFFSET_OUT_OF_RANGE}]
-    await stage.start(ArchivePosition(10, epoch))
-    await stage.run_until(21)
-    assert list(stage.chain.head.gaps) == ([Gap(PLACE, 2, 10, GapCause.REPLACED)] if is_replaced else [])
+async def test_a_shorter_log_is_copied_again_if_no_epoch_shows_where_it_differs(broker, epoch, end, is_replaced):
+    broker.end, broker.answers[10] = end, [{"error": OFFSET_OUT_OF_RANGE}]
+    await broker.start(ArchivePosition(10, epoch))
+    await broker.run_until(21)
+    assert list(broker.chain.head.gaps) == ([Gap(PLACE, 2, 10, GapCause.REPLACED)] if is_replaced else [])
 
 
 @pytest.mark.parametrize(
@@ -311,34 +311,34 @@ async def test_a_shorter_log_is_copied_again_if_no_epoch_shows_where_it_differs(
 )
 @in_virtual_time
 async def test_replaced_records_are_committed_immediately_and_from_the_start_of_the_log_if_in_doubt(
-    stage, diverging, log_start, first
+    broker, diverging, log_start, first
 ):
-    stage.start_offset, stage.answers[10] = log_start, [{"diverging": diverging}]
-    await stage.start()
-    await stage.run_until(10.5)
-    assert stage.commits == [0, 10]
-    assert stage.chain.head.gaps[0] == Gap(PLACE, first, 10, GapCause.REPLACED)
+    broker.start_offset, broker.answers[10] = log_start, [{"diverging": diverging}]
+    await broker.start()
+    await broker.run_until(10.5)
+    assert broker.commits == [0, 10]
+    assert broker.chain.head.gaps[0] == Gap(PLACE, first, 10, GapCause.REPLACED)
 
 
 @in_virtual_time
-async def test_an_epoch_that_compaction_has_removed_is_no_loss(stage):
-    stage.is_only_compacted.return_value, stage.answers[10] = True, [{"diverging": EpochEnd(1, 10)}]
-    await stage.start()
-    await stage.run_until(21)
-    assert (stage.commits, stage.last_epoch, list(stage.chain.head.gaps)) == ([10, 20], 1, [])
+async def test_an_epoch_that_compaction_has_removed_is_no_loss(broker):
+    broker.is_only_compacted.return_value, broker.answers[10] = True, [{"diverging": EpochEnd(1, 10)}]
+    await broker.start()
+    await broker.run_until(21)
+    assert (broker.commits, broker.last_epoch, list(broker.chain.head.gaps)) == ([10, 20], 1, [])
 
 
 @in_virtual_time
-async def test_a_divergence_is_ignored_if_a_survey_moves_the_partition_while_it_is_examined(stage):
+async def test_a_divergence_is_ignored_if_a_survey_moves_the_partition_while_it_is_examined(broker):
     async def examine_slowly(*_):
-        stage.start_offset = stage.end = 12
+        broker.start_offset = broker.end = 12
         await asyncio.sleep(11)
         return False
 
-    stage.is_only_compacted.side_effect, stage.answers[10] = examine_slowly, [{"diverging": EpochEnd(EPOCH, 7)}]
-    await stage.start()
-    await stage.run_until(31)
-    assert [gap for commit in await stage.read_commits() for gap in commit.gaps] == [
+    broker.is_only_compacted.side_effect, broker.answers[10] = examine_slowly, [{"diverging": EpochEnd(EPOCH, 7)}]
+    await broker.start()
+    await broker.run_until(31)
+    assert [gap for commit in await broker.read_commits() for gap in commit.gaps] == [
         Gap(PLACE, 10, 12, GapCause.EXPIRED)
     ]
 
@@ -346,16 +346,16 @@ async def test_a_divergence_is_ignored_if_a_survey_moves_the_partition_while_it_
 @pytest.mark.parametrize(("bytes_short_of_half", "is_stuck"), [(0, False), (1, True)])
 @in_virtual_time
 async def test_a_partition_is_not_stuck_if_another_one_has_filled_the_response(
-    stage, monkeypatch, bytes_short_of_half, is_stuck
+    broker, monkeypatch, bytes_short_of_half, is_stuck
 ):
     async def fetch(_connection, topics, size, _wait_ms):
         await asyncio.sleep(0.3)
         incomplete_batch = memoryview(bytearray((bytes(8) + size.to_bytes(4)).ljust(size // 2 - bytes_short_of_half)))
-        nothing = FetchedPartition(topics[0][0], 0, 0, (), memoryview(b""), 0, stage.end, None, -1)
+        nothing = FetchedPartition(topics[0][0], 0, 0, (), memoryview(b""), 0, broker.end, None, -1)
         return [nothing._replace(partition=1, records=incomplete_batch), nothing]
 
-    stage.end, stage.places = 11, (PLACE, PartitionId(TOPIC_ID, 1))
+    broker.end, broker.places = 11, (PLACE, PartitionId(TOPIC_ID, 1))
     monkeypatch.setattr(fetch_and_commit_loop, "fetch_partitions", fetch)
-    await stage.start()
-    await stage.run_until(25)
-    assert (PLACE in stage.chain.head.stuck) is is_stuck
+    await broker.start()
+    await broker.run_until(25)
+    assert (PLACE in broker.chain.head.stuck) is is_stuck
