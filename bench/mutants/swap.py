@@ -39,6 +39,7 @@ class LiveFunctions:
         for one in live:
             if one.__code__ in pairs:
                 one.__code__ = pairs[one.__code__]
+        # A cached result of the previous code would hide the mutation.
         for value in list(vars(sys.modules[function.module]).values()):
             if hasattr(type(value), "cache_clear"):
                 value.cache_clear()

@@ -63,6 +63,7 @@ def add_current_names(package: Path, moves: Mapping[str, str]) -> None:
             # Python would prefer this module to the new folder of the same name, so it becomes the folder's own module.
             namesake.rename(file.parent / "__init__.py")
         original = f"{package.name}.{previous}"
+        # Importing the module's names instead would copy them, and a patch wouldn't reach the release's own code.
         file.write_text(f"import importlib, sys\nsys.modules[__name__] = importlib.import_module({original!r})\n")
 
 
