@@ -111,6 +111,7 @@ class SnapshotTopic:
             owner = by_stem.get(parse_snapshot_stem(text))
             if owner is not None:
                 name = text.partition("/")[2]
+                # Until Kafka compacts the topic, it still contains a deleted snapshot, followed by its tombstone.
                 names[owner].pop(name, None)
                 if value and is_of_consumer_group(name):
                     names[owner][name] = None

@@ -463,6 +463,7 @@ class KafkaSink:
         """Send requests to a leader while its window allows. Returns whether any was sent."""
         sent = False
         while leader.connection.in_flight < leader.pace.in_flight and (finish or not self.full):
+            # A broker reads no requests from a connection while it throttles that connection (KIP-219).
             if leader.connection.throttled or not (chosen := self._choose(leader, finish=finish)):
                 break
             sent = True

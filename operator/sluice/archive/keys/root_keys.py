@@ -235,6 +235,7 @@ class VaultRootKey:
     async def destroy_before(self, archive_id: str, version: int) -> None:
         """Forbid the versions below this one, then trim them: forbidding alone can be undone."""
         key = await self._call("keys", archive_id)
+        # Vault rejects a trim unless both minimum versions are set, and are at least the version to trim to.
         least = {name: max(version, key[name]) for name in ("min_decryption_version", "min_encryption_version")}
         await self._call("keys", archive_id, least, "/config")
         if key["min_available_version"] < version:

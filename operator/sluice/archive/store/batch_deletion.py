@@ -15,6 +15,7 @@ _BATCH: Final = 100
 async def list_folder(store: ObjectStore, folder: str) -> AsyncGenerator[str]:
     """All names in a folder, also hidden ones, ascending. A page is read only when its first name is needed."""
     after = None
+    # In a bucket with versioning, an object behind a delete marker keeps its data, so it has to be deleted too.
     while names := await store.list(folder, after=after, limit=_PAGE, hidden=True):
         for name in names:
             yield name

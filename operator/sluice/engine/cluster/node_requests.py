@@ -122,6 +122,7 @@ async def delete_requested_pod(objects: ClusterObjects, name: str) -> None:
     """Delete the pod of the node with this name, if it is the pod that the requested restart is bound to."""
     record = objects.cluster.status.restart
     pod = objects.get("Pod", names.pod(name))
+    # A StatefulSet gives the next pod the same name, so only the UID shows whether the restart has already happened.
     if record is not None and pod is not None and pod["metadata"]["uid"] == record.pod_uid:
         await objects.delete(pod)
 

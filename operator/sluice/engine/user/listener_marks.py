@@ -105,6 +105,7 @@ async def open_own_listeners(work: UserWork) -> None:
         await _remove_marks(cluster, admin, [other for other in present if other != mark])
         await admin.create_acls([mark.acl])
         logger.info("%s: listener %s now acts as %s", cluster.key, listener, principal(mark.user))
+        # Brokers receive a new ACL from the controllers with a delay.
         await work.scan.propagation.wait(mark.acl)
     context.enqueue(cluster.key)
 

@@ -107,6 +107,7 @@ async def revoke_logins(admin: KafkaAdmin, users: Iterable[str], known: Mapping[
     try:
         await admin.delete_acls_of(*map(principal, named))
     except KafkaRefusedError as error:
+        # A Kafka cluster without an authorizer rejects requests about ACLs, but may still have passwords to delete.
         if error.code not in NO_ACLS:
             raise
     await remove_worker_quotas(admin, named)

@@ -92,6 +92,7 @@ class Transactions:
     def produce_version(self, broker_versions: Mapping[int, tuple[int, int]]) -> int:
         """Version of Produce that fits the transaction's protocol."""
         _, high = broker_versions.get(ProduceRequest.API_KEY, (0, 0))
+        # Without KIP-890 part 2, Kafka's protocol allows no version above 11 in a transaction.
         return min(high, 13 if self.implicit else 11)
 
     async def start(self) -> None:
@@ -161,6 +162,7 @@ class Transactions:
         await self._end(committed=committed)
 
     async def _add(self, partitions: Iterable[TopicPartition]) -> None:
+        # Kafka reserves version 4 and later of this request for brokers.
         topic = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic
         topics = [topic(name=name, partitions=indexes) for name, indexes in partitions_by_topic(partitions).items()]
         await self._ask(
@@ -289,6 +291,7 @@ class Transactions:
             fatal = problems - _RETRIABLE
             code = min(fatal or problems)
             what = f"{message.name} for {key}"
+            # Older coordinators report a fenced producer with INVALID_PRODUCER_EPOCH instead of PRODUCER_FENCED.
             if code == PRODUCER_FENCED or (code == INVALID_PRODUCER_EPOCH and message.name.startswith("InitProducer")):
                 raise FencedError(
                     f"another worker took over {self.transactional_id}, or a transaction timed out ({code_name(code)})"

@@ -187,5 +187,6 @@ def find_disrupted_pods(before: Iterable[Mapping[str, Any]], after: Iterable[Map
 def _is_disrupted(before: Mapping[str, Any], after: Mapping[str, Any] | None) -> bool:
     if after is None or "deletionTimestamp" in after["metadata"]:
         return True
+    # The kubelet restarts a crashed container in the same pod, which may be ready again by the second listing.
     restarted = kafka_status(after).get("restartCount") != kafka_status(before).get("restartCount")
     return is_serving(before) and (restarted or not is_serving(after))
