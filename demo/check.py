@@ -1,4 +1,4 @@
-"""Check a replay or a restore from outside: what an independent client read, against the input and the source topic.
+"""Checks a replay or a restore, by comparing what an independent client read with the input and the source topic.
 
 Pure: lists in, findings out. Nothing here knows Sluice.
 """

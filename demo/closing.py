@@ -1,4 +1,4 @@
-"""The last lines of each demo: commands that are safe to paste, and then sentences about those that change things."""
+"""Prints the commands to try after each demo. Commands that change something don't run if their line is pasted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The demo's records: what is in Kafka already, what is still to be produced."""
+"""Finds the demo's records that aren't in Kafka yet, and produces them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A node that lost its disk comes back empty, joins the quorum by a new directory, and copies its replicas back."""
+"""A node that lost its disk starts empty, rejoins the quorum with a new directory id, and copies its replicas."""
 
 from __future__ import annotations
 

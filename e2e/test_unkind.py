@@ -1,4 +1,7 @@
-"""The first day in a company's Kubernetes: Pod Security, a quota, injected sidecars and proxies, another product."""
+"""Sluice works in a restrictive Kubernetes cluster, as many companies have it.
+
+The cluster has Pod Security, a quota, injected sidecars and proxies, and another product.
+"""
 
 from __future__ import annotations
 

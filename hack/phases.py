@@ -1,4 +1,4 @@
-"""Runs targets of the Makefile side by side, keeps what they say, and tells where the time went."""
+"""Runs targets of the Makefile in parallel, logs their output, and reports the time that each took."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Drawn histories of an archive that lives for three times ``keep``. Each run adds to those of earlier runs.
+"""Runs random histories of an archive over three times its ``keep``. The results accumulate over runs.
 
 The part ``histories`` runs the simulation's ``ages`` theme, with test doubles of Kafka, Kubernetes, the bucket and
 Vault. A history takes about 12 seconds of CPU time on a 2 GHz Xeon. The seeds and flags work as in

@@ -1,4 +1,4 @@
-"""Programs that are measured from their start on."""
+"""Runs a program, and measures its duration, CPU time and peak memory from the start of its process."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The most that a restore of quiet partitions has to read with ``keep: 400d``, by the writer's own schedule."""
+"""Computes the most data that a restore of quiet partitions has to read with ``keep: 400d``.
+
+The computation uses the archive writer's own schedule of full copies.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""``python floor.py FILE``: the floor of a command, which sends the requests that `bench.commands.recording` wrote.
+"""``python floor.py FILE``: measures the lower bound of a command's time, by sending only its requests.
+
+`bench.commands.recording` writes these requests to the file.
 
 It imports ``kubernetes``, and kafka-python if the command queries Kafka, but neither Sluice nor typer. It saves all
 that a command could save: it collects no garbage, decodes no response, uses one connection for each broker and User,

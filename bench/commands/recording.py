@@ -1,4 +1,4 @@
-"""``python -m bench.commands.recording FILE WORD...``: run a command, and write its requests to a file for its floor.
+"""``python -m bench.commands.recording FILE WORD...``: runs a command, and records its requests for ``floor.py``.
 
 The file contains the credentials of the Users that the command has chosen.
 """

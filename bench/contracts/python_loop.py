@@ -1,5 +1,7 @@
-"""``python -m bench.contracts.python_loop migrate|select <bootstrap> <registry> <from> <to>``: a loop on
-confluent-kafka, with its Avro serializers. At least once."""
+"""A Python loop with confluent-kafka and its Avro serializers, which copies each record at least once.
+
+Usage: ``python -m bench.contracts.python_loop migrate|select <bootstrap> <registry> <from> <to>``
+"""
 
 from __future__ import annotations
 

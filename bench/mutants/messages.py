@@ -1,4 +1,4 @@
-"""The rules that leave messages and logging out, before anything is drawn. They look only at the syntax.
+"""The rules that exclude messages and logging from mutation, before mutations are drawn. They use only the syntax.
 
 1. Logging, metrics and traces: calls that match `_LOGGING`, and an ``if`` or ``for`` that contains only such calls.
 2. Events: the arguments of calls that match `_EVENT`. Removing the call, or changing its condition, is a mutation.

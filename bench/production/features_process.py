@@ -1,4 +1,6 @@
-"""Opens the archives or checks the schemas on standard input, and prints the MB that the first and each further adds.
+"""Prints the memory, in MB, that the first archive or schema adds to a process, and that each further one adds.
+
+The archives to open, or the schemas to check, are read from standard input.
 
 It imports only what the operator does, so that the libraries that are loaded at their first use count.
 """

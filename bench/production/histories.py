@@ -1,4 +1,4 @@
-"""Drawn histories of a cluster in production: on this package, and on those of earlier releases with known defects.
+"""Runs random histories of a large cluster on the current code, and on earlier releases with known defects.
 
 A history takes about 7 seconds of CPU time on a 2 GHz Xeon. Histories accumulate over runs, unless you pass ``--anew``.
 To repeat the test of the earlier releases, pass ``--rediscover``.

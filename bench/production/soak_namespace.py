@@ -1,4 +1,4 @@
-"""A patient client for the soak's namespace. It asks the API server directly: kubectl would take too much CPU."""
+"""A Kubernetes client with retries for the soak test's namespace. It avoids kubectl, which uses too much CPU."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The known defects of an earlier release that today's histories find in its package, CRDs and chart.
+"""Checks which known defects of an earlier release the current simulation finds in its package, CRDs and chart.
 
 `rediscover` runs this module in a process that imports that package, and draws up to 100 histories of each theme. These
 histories continue after a failed check, and a defect is recognized by the check that fails and by the details of the

@@ -1,4 +1,6 @@
-"""The operator's cost of a replay of 10,000 partitions, and of 10,000 past replays, over the doubles of both servers.
+"""Measures the operator's cost of a replay of 10,000 partitions, and of 10,000 past replays.
+
+Kubernetes and Kafka are test doubles.
 
 The reconciler and its clients are the product's. Each figure is measured in a process of its own.
 """

@@ -1,4 +1,4 @@
-"""Someone who follows ``docs/guides/move-in.md``, with the scenario's namespace and bucket in place of the examples."""
+"""Runs the steps of ``docs/guides/move-in.md``, with the scenario's namespace and bucket in place of the examples."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""helm as users have it, on this project's chart."""
+"""Runs the ``helm`` command on this project's chart."""
 
 from __future__ import annotations
 

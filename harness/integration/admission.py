@@ -1,4 +1,4 @@
-"""The chart's webhook for replays in front of a replica, and people with permissions of their own.
+"""Connects the chart's webhooks to a replica of the operator, and creates kubeconfigs with limited permissions.
 
 No pod serves here: the API server calls a listener of the test, which passes on to the replica what it is asked.
 """

@@ -1,4 +1,4 @@
-"""A cluster as Sluice configures it, on loopback: the image's entrypoint, TLS everywhere, nobody let in unasked."""
+"""Runs a Kafka cluster on loopback as Sluice configures it: with the image's entrypoint, TLS and authorization."""
 
 from __future__ import annotations
 

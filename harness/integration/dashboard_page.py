@@ -1,4 +1,4 @@
-"""The dashboard's page in Chromium, with a world's API server and Kafka: its topics, and the parts of the page."""
+"""Helpers for integration tests of the dashboard: they create topics, open it in Chromium, and find its elements."""
 
 from __future__ import annotations
 

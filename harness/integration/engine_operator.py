@@ -1,4 +1,4 @@
-"""The operator's process with one trivial reconciler: a Topic has a ConfigMap of its name, as long as it exists.
+"""The operator's process with one trivial reconciler, which keeps a ConfigMap for each Topic object.
 
 It stands for every reconciler: it holds a finalizer, makes something outside, writes status, and undoes what it made.
 """

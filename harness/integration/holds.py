@@ -1,4 +1,4 @@
-"""For tests of retention holds: a Kafka that deletes at once, a user with every permission, and its requests."""
+"""Helpers for tests of RetentionHolds: a Kafka cluster that deletes records immediately, and a user with all ACLs."""
 
 from __future__ import annotations
 

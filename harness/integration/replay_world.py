@@ -1,4 +1,4 @@
-"""ReplayJobs in a world: brokers with an authorizer, a simulated kubelet, and operators that are killed."""
+"""Helpers for integration tests of ReplayJobs: brokers with an authorizer, a simulated kubelet, and operator kills."""
 
 from __future__ import annotations
 

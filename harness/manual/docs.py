@@ -1,4 +1,4 @@
-"""The project's pages, and what of them can be checked: links, commands, manifests."""
+"""Reads the project's Markdown pages, and extracts their links, commands and manifests for tests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Kafka clients as users have them: librdkafka on this machine, credentials from a User's Secret.
+"""Kafka clients for scenarios, which use librdkafka on this computer and the credentials in a User's Secret.
 
 It is another implementation than the operator's and the replay worker's, so what it reads is an independent witness.
 """

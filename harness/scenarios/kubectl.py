@@ -1,4 +1,4 @@
-"""kubectl as users have it, and waiting by watch instead of by sleeping."""
+"""Runs the ``kubectl`` command, and waits for objects by watching them."""
 
 from __future__ import annotations
 

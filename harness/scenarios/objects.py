@@ -1,4 +1,4 @@
-"""Objects that scenarios apply, as small as they can be; and the quickstart's own, moved to another namespace."""
+"""Builds minimal manifests for scenarios, and moves the quickstart's manifests to another namespace."""
 
 from __future__ import annotations
 

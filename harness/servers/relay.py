@@ -1,4 +1,4 @@
-"""A way through to a server that can be cut, as a network is: what is under way comes late, or not at all."""
+"""A TCP relay that a test can cut like a network, so that data in transit arrives late or is lost."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Brokers that a whole session shares. They stand still during files that don't use them.
+"""Brokers that all tests of a pytest session share. They are paused during test files that don't use them.
 
 An idle JVM wakes up hundreds of times a second, and each of pytest's workers has up to five.
 """

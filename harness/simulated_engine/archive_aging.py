@@ -1,4 +1,4 @@
-"""An Archive over many days. ``world.writer`` plays its writer, and `go_on` its maintenance Jobs."""
+"""Helpers that run an Archive for many days. ``world.writer`` simulates its writer, and `go_on` its Jobs."""
 
 import json
 from base64 import b64decode

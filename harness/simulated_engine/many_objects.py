@@ -1,4 +1,4 @@
-"""Thousands of objects on the doubles, with the real index, edge, queue and reconcilers."""
+"""Helpers that run thousands of objects on the test doubles, with the real index, edge, queue and reconcilers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The engine's unit tests stand on the simulation's two doubles, which they reach through the product's own clients.
+"""The harness of the engine's unit tests: the product's own clients on the test doubles of Kubernetes and Kafka.
 
 `World` has both, and the reconcilers that a test calls by hand. It is the only harness of this level: a subject adds
 plain functions that take the world, and recording stubs.

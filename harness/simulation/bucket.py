@@ -1,4 +1,6 @@
-"""A bucket and a key manager in memory. tests/integration/archive holds them to SeaweedFS, MinIO, Azurite and Vault.
+"""A bucket and a key manager in memory.
+
+The tests in ``tests/integration/archive`` compare them with SeaweedFS, MinIO, Azurite and Vault.
 
 ``bucket = MemoryBucket(); store = bucket.open(); reader = bucket.open_signed_reader(); root = make_root_key()``
 """

@@ -1,4 +1,4 @@
-"""Histories: drawn from a seed, repeated from their acts, shrunk, and written as a story."""
+"""Draws a history, which is a random sequence of acts, from a seed. Also repeats, shrinks and prints histories."""
 
 import random
 import traceback

@@ -1,4 +1,4 @@
-"""Operators that die after each of their effects in turn."""
+"""Kills an operator after a given number of side effects, so that tests can check its recovery from each one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The entries of ``allowMissing`` that a user chooses who wants the newest restore point."""
+"""Chooses the entries of ``allowMissing`` that a restore needs to use the newest restore point."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Causes that keep a pod from starting, and the ways in which Kubernetes tells of them."""
+"""Simulates causes that keep a pod from starting, with the Events and pod statuses that Kubernetes reports."""
 
 from datetime import UTC, datetime
 

@@ -1,4 +1,4 @@
-"""Whether the reason that an object gives for not being ready is true, where the stored objects alone can tell."""
+"""Checks the reason of an object's ``Ready`` condition against the objects that are stored in Kubernetes."""
 
 import re
 

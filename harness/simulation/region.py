@@ -1,4 +1,4 @@
-"""One Kubernetes cluster with its operator, and what users do and see there."""
+"""A simulated Kubernetes cluster with its operator, and the methods with which users act on it and read it."""
 
 import asyncio
 from datetime import UTC, datetime

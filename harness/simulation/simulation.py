@@ -1,4 +1,4 @@
-"""One run: its regions, its subjects and the clock."""
+"""The `Simulation` class, which contains the regions, the subjects and the clock of one run."""
 
 import asyncio
 import logging

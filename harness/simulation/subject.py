@@ -1,4 +1,4 @@
-"""Subjects: the acts that a history draws from, and the checks that run beside them."""
+"""The base class of subjects. A subject declares the acts that a history can draw, and the checks of their results."""
 
 from collections.abc import Callable
 from functools import wraps

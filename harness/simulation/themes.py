@@ -1,4 +1,4 @@
-"""The subjects that run together. A subject comes after those that it uses."""
+"""Defines the themes. A theme is a list of subjects that run together, each after the subjects that it uses."""
 
 from harness.simulation.subjects import archives
 from harness.simulation.subjects.access import ACCESS

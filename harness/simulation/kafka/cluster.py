@@ -1,4 +1,4 @@
-"""A Kafka cluster: its brokers, their settings, its journal, and the way of a request through it."""
+"""The simulated Kafka cluster: its brokers, their settings, its journal of changes, and its handling of requests."""
 
 import math
 import uuid

@@ -1,4 +1,4 @@
-"""Logs of millions of records, which share their bytes and become `Record` only when somebody looks at them."""
+"""Fills partitions with millions of records cheaply. They share their bytes, and become `Record` only when read."""
 
 from collections.abc import Sequence
 from functools import cache

@@ -1,4 +1,4 @@
-"""The brokers of a `Kafka` on ports of this machine, for tests of the worker's own sockets, with faults on order."""
+"""Serves the brokers of a `Kafka` on local ports, with scripted faults, for tests of the worker's own sockets."""
 
 import asyncio
 import contextlib

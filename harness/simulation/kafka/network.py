@@ -1,4 +1,4 @@
-"""The way from the product's clients to the Kafka of an address, in place of sockets and threads."""
+"""Connects the product's clients to a simulated Kafka cluster by its address, without sockets or threads."""
 
 import asyncio
 import math

@@ -1,4 +1,4 @@
-"""Versions and bytes of messages."""
+"""Encodes the responses of the simulated brokers as bytes, in a given version of their API."""
 
 from functools import cache
 

@@ -1,4 +1,4 @@
-"""Defaults and validation that are written in Go: of every object's metadata, and of the built-in kinds."""
+"""The defaults and validation that Kubernetes has built in, for every object's metadata and for its own kinds."""
 
 from __future__ import annotations
 

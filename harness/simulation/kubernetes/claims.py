@@ -1,4 +1,4 @@
-"""What the API server does with changes of PersistentVolumeClaims."""
+"""The API server's validation and admission of changes to PersistentVolumeClaims."""
 
 from __future__ import annotations
 

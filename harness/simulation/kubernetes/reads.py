@@ -1,4 +1,4 @@
-"""Lists with selectors and pages, and the pages of the API server that are no objects."""
+"""Serves lists of objects, with selectors and pagination, and the API server's version, discovery and schemas."""
 
 from __future__ import annotations
 

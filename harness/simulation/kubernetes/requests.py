@@ -1,4 +1,4 @@
-"""A request as the API server understands it, its answer, and the journal's note of it."""
+"""The data classes of a request to the API server, of its response, and of its entry in the journal."""
 
 from __future__ import annotations
 

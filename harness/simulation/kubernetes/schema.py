@@ -1,4 +1,4 @@
-"""A CRD's schema at work: pruning, defaults, validation with ratcheting, and rules in CEL."""
+"""Applies a CRD's schema to an object: pruning, defaults, validation with ratcheting, and rules in CEL."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The API server: requests as HTTP has them, and direct access for tests."""
+"""The simulated API server, which handles HTTP-like requests and gives tests direct access to its objects."""
 
 from __future__ import annotations
 

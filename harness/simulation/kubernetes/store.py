@@ -1,4 +1,4 @@
-"""etcd: objects by key, one counter of versions, and those who watch."""
+"""A stand-in for etcd, which stores objects by key, assigns resource versions, and notifies watchers."""
 
 from __future__ import annotations
 

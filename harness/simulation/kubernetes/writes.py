@@ -1,4 +1,4 @@
-"""The steps of a write. Admission has its turns between them, and only the last one changes the store."""
+"""The steps of a write to the API server. Admission runs between them, and only the last one changes the store."""
 
 from __future__ import annotations
 

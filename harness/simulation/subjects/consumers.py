@@ -1,4 +1,4 @@
-"""Consumers as ordinary clients behave, and their ConsumerGroups.
+"""Simulates consumers that behave like ordinary Kafka clients, and creates their ConsumerGroups.
 
 An `Application` is all consumers of one group. Other subjects make their own with ``consumers.add``, set its
 attributes, and read ``readings`` and ``resets``.

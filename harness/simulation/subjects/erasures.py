@@ -1,4 +1,4 @@
-"""Users who erase keys with the command, and auditors who take each certificate at its word."""
+"""Erases keys with the command, and checks that the statements in each Erasure's certificate are true."""
 
 import json
 from datetime import datetime

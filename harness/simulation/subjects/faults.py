@@ -1,4 +1,4 @@
-"""Time and faults: the operator dies or stays away, Kafka is away, refuses or throttles."""
+"""Acts that let time pass, kill or stop the operator, and make Kafka unreachable, reject requests or throttle."""
 
 from harness.simulation.subject import Subject, action, to_seconds
 

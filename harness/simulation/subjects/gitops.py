@@ -1,4 +1,4 @@
-"""What happens to any object: it is pruned, applied again and paused. Kubernetes is restored, while Kafka isn't."""
+"""Acts that prune, apply and pause objects of any kind, and that restore Kubernetes, but not Kafka, from a backup."""
 
 from harness.simulation.kubernetes.values import omit
 from harness.simulation.subject import Subject, action

@@ -1,4 +1,7 @@
-"""Checks: no record goes before its time, minimum retention or hold's end, or without an exact confirmation."""
+"""Checks that no record is deleted before its retention, minimum retention or hold ends.
+
+It also checks that a change which deletes records earlier has an exact confirmation.
+"""
 
 from typing import NamedTuple
 

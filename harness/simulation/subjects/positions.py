@@ -1,4 +1,4 @@
-"""Positions of groups: no group skips or repeats records through Sluice untold, and no safety net fails silently."""
+"""Checks that Sluice never makes a group skip or repeat records, or fails to protect it, without reporting that."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field

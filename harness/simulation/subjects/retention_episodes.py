@@ -1,4 +1,4 @@
-"""Runs of acts in which two features meet. Single acts, drawn one by one, too seldom come in such an order."""
+"""Fixed sequences of acts that combine two retention features, because random draws rarely produce them."""
 
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER

@@ -1,4 +1,4 @@
-"""A GitOps tool prunes an object and gets it back, or heals one, while a request is blocked. The block goes days later.
+"""A GitOps tool prunes and reapplies an object, or reverts a change, while a request is blocked for days.
 
 Each act has a topic and a group of its own, and runs to its end. The tool applies only what is missing, as Argo CD does
 with manifests that haven't changed.

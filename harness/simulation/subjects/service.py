@@ -1,4 +1,4 @@
-"""An external Kafka that lacks a feature for a while, as managed services do for good."""
+"""Acts that temporarily remove a feature from an external Kafka cluster, to imitate a managed service without it."""
 
 import json
 from collections.abc import Collection, Mapping

@@ -1,4 +1,4 @@
-"""Traces, in every other history. The collector is a list, and gets each span of a living process at once."""
+"""Turns tracing on in every second history, and checks the spans, which a list collects without delay."""
 
 import json
 import re

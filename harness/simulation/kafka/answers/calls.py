@@ -1,4 +1,4 @@
-"""A request on its way through a broker, and the table of those that have an answer."""
+"""The state of a request while a broker handles it, and the registry of the functions that handle each API."""
 
 from dataclasses import dataclass, field
 from types import SimpleNamespace

@@ -1,4 +1,4 @@
-"""All that the archive has of a topic, by ``archive read`` or by a ReplayJob, compared with what Kafka has had."""
+"""Reads each archived topic with ``archive read`` or a ReplayJob, and compares it with the records that Kafka had."""
 
 import itertools
 import math

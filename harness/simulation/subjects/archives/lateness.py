@@ -1,4 +1,4 @@
-"""Long transactions, stuck partitions and wrong clocks: when an Archive is up to date, and when it says otherwise."""
+"""Checks whether an Archive reports itself as up to date, with long transactions, stuck partitions or wrong clocks."""
 
 import itertools
 import time

@@ -1,4 +1,7 @@
-"""All that the Kafkas of a history have ever had, as their journals tell it. Times are seconds since the epoch."""
+"""A model of everything that a history's Kafka clusters have ever contained, which is built from their journals.
+
+Times are seconds since the epoch.
+"""
 
 import math
 from collections import defaultdict

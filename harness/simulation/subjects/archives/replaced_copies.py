@@ -1,4 +1,4 @@
-"""Cost follows the data: what an Erasure or a new key has replaced leaves the bucket."""
+"""Checks that the old copies of records are deleted from the bucket after an Erasure or a replacement of keys."""
 
 from sluice.archive.repository import ArchiveRepository
 

@@ -1,4 +1,4 @@
-"""Replays from the archive on into the live log. Each has a target of its own."""
+"""Replays that start in the archive and continue in the live topic. Each has its own target."""
 
 import math
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Days that pass, holds and Erasures: what has to stay in the archive, and what has to go."""
+"""Lets days pass, with holds and Erasures, and checks which records the archive keeps and which it deletes."""
 
 import itertools
 import math

@@ -1,4 +1,4 @@
-"""Who gets to see keys, credentials, signed URLs and records."""
+"""Checks that no status, Event or log has a secret, that workers get only theirs, and that the bucket is encrypted."""
 
 import base64
 import json

@@ -1,4 +1,4 @@
-"""What users do with any of these Topics."""
+"""Helpers that apply, create and verify Topics, which the subjects of this package share."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""What the manual says of a Copy: when it is refused, and what it writes. The input is a manifest's spec."""
+"""A model of the manual's rules for a Copy, which predicts from a spec whether it is rejected and what it writes."""
 
 import math
 import re

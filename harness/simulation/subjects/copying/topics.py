@@ -1,4 +1,4 @@
-"""Small sources with all that logs can have, and targets that already have some of their records."""
+"""Creates small source topics with every special case of a log, and targets that contain some of their records."""
 
 import itertools
 import json

@@ -1,4 +1,4 @@
-"""A cluster of one node, episodes that change how it is reached, and the checks of what its clients meet."""
+"""Changes the ways in which clients reach a cluster of one node, and checks that they can connect as specified."""
 
 import json
 import random

@@ -1,4 +1,7 @@
-"""A topic goes exactly when its policy, windows and minimum retentions say, and a restore brings its Topic back."""
+"""Checks that a topic is deleted exactly when its policy, deletion windows and minimum retentions specify.
+
+It also checks that restoring the topic brings its Topic object back.
+"""
 
 import re
 

@@ -1,4 +1,4 @@
-"""A person who looks at Kafka with ``kubectl sluice``, while clients and brokers go on with their work."""
+"""Subjects for the ``kubectl sluice`` commands that inspect Kafka, which run while clients and brokers are active."""
 
 from harness.simulation.subjects.looking.colleagues import Colleagues
 from harness.simulation.subjects.looking.counts import Counts

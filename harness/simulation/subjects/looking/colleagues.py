@@ -1,4 +1,4 @@
-"""A namespace with a User for each application, and a person there who names none of them."""
+"""Runs commands without specifying a User, in a namespace that has a User for each application."""
 
 import json
 from itertools import product

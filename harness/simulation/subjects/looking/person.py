@@ -1,4 +1,4 @@
-"""The person's User, the way in which commands are run, and what all of them promise."""
+"""Runs commands as one person's User, and makes the checks that apply to every command."""
 
 import base64
 import json

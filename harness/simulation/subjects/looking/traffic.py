@@ -1,4 +1,4 @@
-"""The usual events in a Kafka. They happen between commands, or in the middle of one."""
+"""Simulates ordinary activity in a Kafka cluster, between commands or during a command."""
 
 import itertools
 import json

@@ -1,4 +1,6 @@
-"""A cluster that takes over clients as they are: without TLS or a login, and with the names and Secrets that they know.
+"""Subjects for a cluster that accepts existing clients unchanged, through listeners without TLS or authentication.
+
+The clients also keep their bootstrap names and Secrets.
 
 The checks compare Kafka and the Services with the specs that Kubernetes stores, and never with a status.
 

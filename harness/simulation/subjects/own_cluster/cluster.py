@@ -1,4 +1,4 @@
-"""The cluster's manifest, and the operator's ways to its nodes besides Kafka's protocol."""
+"""The manifest of a cluster that Sluice runs, and stand-ins for the operator's non-Kafka connections to its nodes."""
 
 import inspect
 import random

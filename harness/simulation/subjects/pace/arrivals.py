@@ -1,4 +1,4 @@
-"""When a ``read_committed`` consumer could get the records of a topic, and whether that was above a replay's pace."""
+"""Computes when a ``read_committed`` consumer could read each record, and checks that against a replay's pace."""
 
 from typing import NamedTuple
 

@@ -1,4 +1,6 @@
-"""A topic's policy, for everything that reads or repeats its records, whatever becomes of its Topic.
+"""Subjects that check that a topic's policy applies to everything that reads or repeats its records.
+
+The policy has to apply regardless of what happens to the Topic object.
 
 Each act creates its own topics and follows one replay or one group to the end. Only the operator dies, so the checks
 demand both: that nothing happens which the policy forbids, and that everything happens which it allows.

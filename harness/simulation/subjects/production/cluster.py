@@ -1,4 +1,4 @@
-"""The cluster, the passing of time, and what the operator has had a chance to see."""
+"""The large cluster that the other subjects share. It lets time pass, and counts the operator's reconciliations."""
 
 import inspect
 import random

@@ -1,4 +1,4 @@
-"""Moves take the time that the throttle and the producers leave them; and the check that they don't starve."""
+"""Simulates the time that replica moves take with a throttle and producers, and checks that no move starves."""
 
 import math
 

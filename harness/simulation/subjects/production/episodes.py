@@ -1,4 +1,4 @@
-"""Acts that come together in production, and that chance alone would rarely put into the same minutes."""
+"""Fixed combinations of acts that coincide in production, but that random draws would rarely put close together."""
 
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.production.outages import EITHER, PATIENCE, list_brokers

@@ -1,4 +1,4 @@
-"""What the operator can ask a node besides Kafka's protocol: its recovery's progress and its stray folders.
+"""Simulates the requests to a node that don't use Kafka's protocol: its recovery's progress and its stray folders.
 
 It also plays the nodes' log levels, which the operator reads from each node directly.
 """

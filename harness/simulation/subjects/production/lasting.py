@@ -1,4 +1,4 @@
-"""Faults that count as broken promises only once the operator has had its chance to notice them."""
+"""Reports a wrong state as a failed check only after the operator has had enough time to notice it."""
 
 _RECONCILIATIONS = 3
 

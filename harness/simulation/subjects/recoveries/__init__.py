@@ -1,4 +1,4 @@
-"""Only Kafka is lost, or its MessagingCluster gets another name. Kubernetes stays, with all that statuses remember.
+"""Subjects in which Kafka is lost or its MessagingCluster is renamed, while Kubernetes keeps all statuses.
 
 Each act runs to its end, and only the operator dies. So the checks can demand exact results, and histories are short.
 """

@@ -1,4 +1,4 @@
-"""Erasures that wait together, and that end before Kafka is lost or are under way then."""
+"""Runs several Erasures at the same time, which have either ended or are still running when Kafka is lost."""
 
 from harness.simulation.kafka import NewRecord
 from harness.simulation.subject import action

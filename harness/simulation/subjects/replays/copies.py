@@ -1,4 +1,4 @@
-"""Users who copy ranges, change their minds and follow advice; sources that grow, expire and are created again."""
+"""Acts that create and change Copies and follow their advice, while the sources grow, expire and are recreated."""
 
 import itertools
 import json

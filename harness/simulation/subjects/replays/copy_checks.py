@@ -1,4 +1,4 @@
-"""The promises of a copy, held against the records in its target."""
+"""Checks the records in a Copy's target against the guarantees in the manual."""
 
 import math
 from dataclasses import dataclass

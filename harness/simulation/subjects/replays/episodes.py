@@ -1,4 +1,4 @@
-"""Steps of acts that create their own topics, and follow a replay to its end."""
+"""Helpers for acts that create their own topics and run a replay to its end."""
 
 from harness.simulation.subjects.cluster import CLUSTER_REF
 from harness.simulation.subjects.replays.workers import ENDED

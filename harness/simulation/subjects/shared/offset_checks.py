@@ -1,4 +1,4 @@
-"""Checks: Sluice moves no group without a cause that the manual names, and a word to the group's owner."""
+"""Checks that Sluice changes a group's offsets only for a cause that the manual lists, and warns the group's owner."""
 
 import math
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""What the Topics demand of replays and Erasures at each time, and the people who approve."""
+"""Tracks the policy that applies to each topic's replays and Erasures over time, and approves those that wait."""
 
 import itertools
 import math

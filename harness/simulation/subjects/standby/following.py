@@ -1,4 +1,4 @@
-"""The promises of a standby that follows: what is always true, and what is true once it has had its time."""
+"""Checks a standby that follows its primary: the guarantees that always apply, and those after it has caught up."""
 
 import re
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""What users ask of a primary and its standby apart from a promotion, and what Git or a backup asks for them."""
+"""Requests to a primary and its standby other than a promotion, from users, Git reverts or restored backups."""
 
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.archives.storage import ARCHIVE

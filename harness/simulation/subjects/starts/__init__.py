@@ -1,4 +1,6 @@
-"""Where groups start: Rewinds, start positions and snapshots, in topics with backfills, undated and deleted records.
+"""Subjects for the offsets at which groups start: Rewinds, start positions and snapshots.
+
+Their topics contain backfills, records without a timestamp, and deleted records.
 
 Each act that moves a group has a new group of its own, and runs to its end, so that its result can be checked exactly.
 """

@@ -1,4 +1,4 @@
-"""Which dead letters wait for which group, by the manual's rules.
+"""A model of which dead letters wait for which group, according to the manual. This package calls it the *book*.
 
 The book knows what users have asked for, and which records have arrived in Kafka. It reads no count, plan or ledger.
 """

@@ -1,4 +1,4 @@
-"""The manual's promises about access, and the memory that it takes to check them."""
+"""Checks the manual's guarantees about access, and keeps the history of credentials that these checks need."""
 
 from dataclasses import dataclass, replace
 from datetime import datetime
