@@ -42,6 +42,13 @@ def put_topic(world: World, of: str | None = "standard", until: dict[str, Any] |
     world.put("Topic", "orders", {"replicas": 1, **retention, **spec})
 
 
+async def recreate_topic_object(world: World, until: dict[str, Any] | None = None) -> None:
+    """Delete the Topic, which leaves its topic in Kafka, and apply a new one."""
+    world.delete(KEY)
+    await world.settle(KEY)
+    put_topic(world, until=until)
+
+
 def write_records(world: World, *ages_in_days: float) -> None:
     """Append a record of each age, in a batch of 1 KiB."""
     for age in ages_in_days:

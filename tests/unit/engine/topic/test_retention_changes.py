@@ -24,6 +24,7 @@ from tests.unit.engine.topic.retention import (
     put_topic,
     read_retention_days,
     reconcile_later,
+    recreate_topic_object,
     set_classes,
     write_records,
     write_undated,
@@ -154,12 +155,6 @@ async def test_a_rule_that_was_given_up_is_not_continued(world: World) -> None:
     world.store({**world.get(KEY), "status": {}})
     world.restart()
     assert "keep 21d → 7d" in await expect_refusal(world)
-
-
-async def recreate_topic_object(world: World, until: dict[str, Any] | None = None) -> None:
-    world.delete(KEY)
-    await world.settle(KEY)
-    put_topic(world, until=until)
 
 
 async def test_a_rule_that_a_new_object_gave_up_is_not_continued_by_the_next_one(world: World) -> None:

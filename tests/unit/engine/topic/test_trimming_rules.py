@@ -17,6 +17,7 @@ from tests.unit.engine.topic.retention import (
     make_retention_world,
     put_topic,
     reconcile_later,
+    recreate_topic_object,
     set_classes,
     write_records,
 )
@@ -39,12 +40,6 @@ async def create(world):
     put_topic(world, until=RULE)
     await reconcile_later(world)
     write_records(world, 10)
-
-
-async def replace_object(world, until=RULE):
-    world.delete(KEY)
-    await world.settle(KEY)
-    put_topic(world, until=until)
 
 
 async def test_a_rule_is_written_once_for_each_change_and_removed_with_the_rule(world):
@@ -78,7 +73,7 @@ async def test_a_new_object_continues_a_rule_that_was_recorded_after_the_ledger_
     entry = json.loads(world.read_ledger()[ENTRY])
     entry["retention"]["untilConsumedBy"]["groups"] = ["audit"]
     world.kafka.produce(ledger.TOPIC, 0, (ENTRY, json.dumps(entry)))
-    await replace_object(world, RULE | {"groups": ["audit"]})
+    await recreate_topic_object(world, RULE | {"groups": ["audit"]})
     plain = world.put("Topic", "plain", {"replicas": 1})
     await world.settle(plain, KEY)
     assert "retention" not in world.status(plain)
@@ -86,7 +81,7 @@ async def test_a_new_object_continues_a_rule_that_was_recorded_after_the_ledger_
 
 async def test_the_rule_of_an_earlier_topic_of_the_same_name_is_not_continued(world):
     await create(world)
-    await replace_object(world)
+    await recreate_topic_object(world, RULE)
     world.kafka.delete_topic("orders")
     world.kafka.create_topic("orders", config={"retention.ms": str(21 * DAY)}, replicas=1)
     write_records(world, 10)
@@ -102,7 +97,7 @@ async def test_a_rule_that_is_added_to_an_object_later_is_not_continued(world):
 
 async def test_a_recalled_rule_is_not_lowered_by_a_confirmation_that_the_class_has_already(world):
     await create(world)
-    await replace_object(world)
+    await recreate_topic_object(world, RULE)
     set_classes(world, STANDARD | {"keep": "3d", "allowShorterKeep": "3d"})
     await expect_refusal(world)
 
@@ -110,7 +105,7 @@ async def test_a_recalled_rule_is_not_lowered_by_a_confirmation_that_the_class_h
 async def test_a_new_object_that_waits_for_a_confirmation_leaves_the_recorded_rule(world):
     await create(world)
     recorded = world.read_ledger()
-    await replace_object(world)
+    await recreate_topic_object(world, RULE)
     world.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
     assert isinstance(await world.try_reconcile(KEY), UserError)
     world.kafka.refuses.clear()

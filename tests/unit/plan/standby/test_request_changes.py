@@ -9,20 +9,11 @@ from sluice.api.base import REQUESTED_BY
 from sluice.api.restore import RestoreFrom
 from sluice.plan.approval.approvers import GLASS_BROKEN_BY, RecordedGlassBreak
 from sluice.plan.standby.promotion import hash_promotion
-from sluice.plan.standby.record import RequestExtension, StandbyRecord
+from sluice.plan.standby.record import RequestExtension
 from sluice.plan.standby.request_changes import list_covered_extensions, list_extended_plans, track_promotion_request
+from tests.unit.plan.standby.standby_records import make_record
 
-FOLLOWING = StandbyRecord(
-    archive="main",
-    archive_id="id",
-    timeline=1,
-    primary_kafka_id="east",
-    kafka_id="west",
-    parallelism=1,
-    start_time="",
-    approval=None,
-    random_id="s1",
-)
+FOLLOWING = replace(make_record(), random_id="s1")
 WITHDRAWN = RestoreFrom.model_validate({"archive": {"name": "main"}, "follow": True})
 OPEN_NOW = "s1/INC-1"
 
