@@ -225,6 +225,16 @@ async def test_only_a_missing_permission_is_a_refusal_and_the_connections_are_cl
 
 
 @in_virtual_time
+async def test_a_change_waits_for_the_coordinator_of_transactions_although_groups_have_theirs(target):
+    log = target.kafka.create_topic("__transaction_state", 1)
+    target.kafka.offline.add((log.name, 0))
+    asyncio.get_running_loop().call_later(0.2, target.kafka.offline.clear)
+    async with connect() as admin:
+        await journal.end_transactions(admin, lead, RUN, 1, ())
+    assert "run-0" in target.kafka.transactions
+
+
+@in_virtual_time
 async def test_a_change_waits_for_the_coordinator_of_a_new_cluster(target):
     target.kafka.refuses["FindCoordinator"] = "COORDINATOR_NOT_AVAILABLE"
     asyncio.get_running_loop().call_later(0.2, target.kafka.refuses.clear)

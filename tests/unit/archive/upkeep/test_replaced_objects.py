@@ -1,5 +1,6 @@
 """The cleanup after a rewrite deletes the old copies, and nothing that a reader, a hold or a Job still needs."""
 
+from collections import Counter
 from dataclasses import replace
 
 import pytest
@@ -112,6 +113,19 @@ async def test_only_the_newest_copy_remains_after_many_rewrites_even_of_hidden_l
     assert await read_letters(archive, "orders") == "abx" * 4
 
 
+@pytest.mark.usefixtures("small_objects")
+async def test_the_cleanup_after_many_rewrites_repeats_no_request_for_a_listing_or_a_pack():
+    archive, _ = await write_days(1, 1, 1)
+    for _ in range(3):
+        await rewrite(archive)
+    archive.bucket.requests.clear()
+
+    copies = await shorten(archive)
+    assert set(Counter(list_requests(archive, "get", "listings")).values()) == {1}
+    await delete(archive, copies)
+    assert set(Counter(list_requests(archive, "delete", "")).values()) == {1}
+
+
 @pytest.mark.parametrize("is_rewritten", [False, True])
 async def test_the_shortening_reads_listings_and_keyrings_only_if_it_needs_them(is_rewritten):
     archive, _ = await write_days(1)
@@ -211,6 +225,16 @@ async def test_the_first_listing_of_a_topic_is_kept_while_its_job_is_running():
     await clean_up(archive)
 
     assert list_copies(archive) == before
+
+
+async def test_a_foreign_object_beside_a_page_is_not_mistaken_for_that_page():
+    archive, _ = await write_days(1)
+    unfinished = await abandon_rewrite(archive)
+    archive.bucket.overwrite(f"{max(select(unfinished, 'listings'))}.0", b"left by a tool that copies buckets")
+
+    await clean_up(archive)
+
+    assert unfinished <= list_copies(archive)
 
 
 @pytest.mark.usefixtures("small_objects")

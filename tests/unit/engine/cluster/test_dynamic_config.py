@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from harness.simulated_engine.world import CLUSTER, KilledError, World
+from harness.simulated_engine.world import CLUSTER, KilledError, World, edit_replies
 from sluice.engine.cluster import dynamic_config
 from sluice.engine.cluster.dynamic_config import ConfigResult, apply_dynamic_config
 from sluice.engine.topic.reconciler import TopicReconciler
@@ -74,6 +74,17 @@ async def test_a_shorter_default_that_kafka_refuses_is_not_in_the_audit_log(worl
     assert (world.kafka.default_config.get("log.retention.ms"), world.read_audit(), world.events) == (None, [], [])
 
 
+async def test_a_shorter_default_is_in_the_audit_log_before_it_takes_effect(world: World) -> None:
+    def die_once_shortened(_: Any) -> None:
+        if world.kafka.default_config.get("log.retention.ms") == DAY:
+            raise KilledError
+
+    shorter, world.kafka.after_write = {"log.retention.ms": DAY}, die_once_shortened
+    with pytest.raises(KilledError):
+        await apply_config(world, shorter, allowShorterRetention=shorter)
+    assert [entry["fact"] for entry in world.read_audit()] == ["RetentionShortened"]
+
+
 async def test_a_new_cluster_and_a_longer_default_need_no_confirmation(world: World) -> None:
     assert not (await apply_config(world, {"log.retention.hours": "200"})).problems
     assert world.kafka.default_config["log.retention.ms"] == "720000000"
@@ -90,6 +101,17 @@ async def test_topics_are_asked_for_only_when_what_they_keep_is_to_change(world:
     world.asked.clear()
     await apply_config(world, {"log.retention.hours": "200", "message.max.bytes": "2000000"})
     assert world.asked == {"DescribeConfigs": 2 * (1 + 3), "IncrementalAlterConfigs": 1}, "before and after"
+
+
+async def test_a_new_default_reads_only_the_retention_settings_of_each_topic(world: World) -> None:
+    reported = set()
+
+    def note_keys(reply: Any, _: int) -> None:
+        reported.update(one.name for of in reply.results if of.resource_name == "orders" for one in of.configs)
+
+    edit_replies(world.kafka, "DescribeConfigs", note_keys)
+    await apply_config(world, {"log.retention.hours": "200"})
+    assert reported == {"cleanup.policy", "retention.bytes", "retention.ms"}
 
 
 async def test_a_value_that_kafka_refuses_is_told_and_holds_up_no_other(world: World) -> None:

@@ -62,6 +62,13 @@ async def test_the_objects_of_another_cluster_for_the_same_kafka_count(world):
     assert ([one.class_ for one in target.minimum_retentions], target.coming_window) == (["own", "books"], "3d")
 
 
+async def test_a_hold_counts_by_the_topics_id_even_if_its_cluster_object_is_gone(world):
+    hold = world.put("RetentionHold", "case", SIBLING | {"topics": [TOPIC], "reason": "a lawsuit"}, namespace="other")
+    held = {"name": TOPIC, "topicId": world.customers.log.id, "cleanupPolicy": "compact", "overridden": True}
+    world.merge(hold, {"status": {"topics": [held]}})
+    assert (await observe(world)).hold == hold
+
+
 async def test_it_waits_while_it_is_unknown_which_clusters_are_for_the_same_kafka(world):
     add_sibling(world, own_id=None)
     with pytest.raises(ClusterNotReadyError):

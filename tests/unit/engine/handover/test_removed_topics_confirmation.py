@@ -46,3 +46,8 @@ async def test_a_controller_that_rejects_the_trial_does_not_contradict_the_broke
     world = World()
     world.kafka.refuses["CreateTopics"] = error
     assert await confirm(world, {"deleted": "id"}) == removed
+
+
+async def test_confirming_a_deletion_does_not_create_the_topic_again():
+    world = World()
+    assert (await confirm(world, {"deleted": "id"}), world.kafka.topics.get("deleted")) == (["deleted"], None)

@@ -18,6 +18,7 @@ from tests.unit.engine.standby.standby_passes import (
     archive,
     change_topic,
     make_pass_world,
+    read_topic,
     request_failover,
     set_notes,
 )
@@ -65,6 +66,13 @@ async def test_the_choice_is_remembered_for_an_hour_or_until_the_copy_is_replace
 
 async def test_a_topic_that_has_left_the_archive_is_not_chosen(world):
     assert await find(world, without=["clicks"]) == {"orders"}
+
+
+async def test_a_partition_that_only_the_standby_has_does_not_stop_the_choice(world):
+    world.kafka.add_partitions("orders", 2)
+    change_topic(world, fills=(PartitionFill(START, 16, 1, 1),) * 2)
+    world.step.positions |= dict.fromkeys(read_topic(world).places, world.step.positions["orders", 0])
+    assert await find(world) == BOTH
 
 
 @pytest.mark.parametrize(("age", "names"), [(119, BOTH), (120, set())])

@@ -5,6 +5,7 @@ from datetime import timedelta
 import pytest
 
 from harness.simulated_engine.world import CLUSTER, World, once_at, refuse_writes
+from harness.simulation.kafka import NO_TIMESTAMP, NewRecord
 from harness.simulation.kubernetes import ApiError
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
@@ -36,10 +37,11 @@ def put_topic(world, name, *, namespace="ns", **spec):
     return world.put("Topic", name, {"replicas": 1, "deletionPolicy": "Delete", **spec}, namespace=namespace)
 
 
-async def create(world, name, **spec):
+async def create(world, name, records=("record",), **spec):
     key = put_topic(world, name, **spec)
     await world.settle(key)
-    world.kafka.produce(spec.get("topicName", name), 0, "record")
+    for record in records:
+        world.kafka.produce(spec.get("topicName", name), 0, record)
     return key
 
 
@@ -115,6 +117,30 @@ async def test_a_late_deletion_keeps_used_topics_and_waits_for_those_that_it_can
     errors = await delete(world, *keys, after=timedelta(minutes=15))
     assert {name: error.reason for name, error in errors.items()} == {"offline": Reason.KAFKA_UNREACHABLE}
     assert (sorted(world.deleted_topics), list_warned(world)) == (["early", "idle", "punctual"], ["used"])
+
+
+async def test_a_late_deletion_keeps_a_used_topic_whose_newest_record_was_compacted_away(world):
+    key = await create(world, "used", records=[], config={"cleanup.policy": "compact"})
+    world.delete(key)
+    world.now += timedelta(hours=1)
+    world.kafka.produce("used", 0, ("tombstone", None))
+    world.kafka.produce("used", 0, NewRecord("key", "after the deadline", (), world.kafka.now_ms() - 1))
+    for _ in range(2):  # the second cleaning removes the tombstone
+        world.now += timedelta(days=1)
+        world.kafka.clean()
+    assert world.kafka.find_partition("used", 0).find_newest() is None
+    assert (await delete(world, key), world.deleted_topics, list_warned(world)) == ({}, [], ["used"])
+
+
+async def test_a_late_deletion_does_not_describe_each_topic_again_to_read_its_last_batch(world):
+    await delete(world, await create(world, "first"))  # creates the audit log
+    requests = []
+    for names in ("a", "bcd"):
+        keys = [await create(world, name, records=[NewRecord(None, "undated", (), NO_TIMESTAMP)]) for name in names]
+        world.asked.clear()
+        assert await delete(world, *keys, after=timedelta(hours=1)) == {}
+        requests.append(world.asked["Metadata"])
+    assert (sorted(world.deleted_topics), requests[1]) == ([*"abcd", "first"], requests[0])
 
 
 async def test_a_topic_that_is_kept_for_its_objects_sake_needs_no_kafka(world):
