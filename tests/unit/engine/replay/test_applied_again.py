@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from harness.simulated_engine.world import World
+from harness.simulation.kafka import Commit
 from harness.simulation.lifetime import KilledError, Lifetime
 from sluice.api.base import DRY_RUN_OF
 from sluice.api.reasons import Reason
@@ -17,6 +18,7 @@ from sluice.journal.audit import AuditLog
 from sluice.journal.ledger import Ledger, LedgerState
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.planning.duplicate_warnings import SharedOffsets, warn_of_repeats
+from sluice.plan.replay.position.offset_metadata import Counts, producers_of
 from sluice.plan.warnings.warning_codes import WarningCode
 from tests.support.plan_warnings import codes_of, texts_of, warnings_of
 from tests.unit.engine.replay.replays import JOB, add_source, put_topic, recreate_topic, write_records
@@ -110,6 +112,21 @@ async def test_what_an_earlier_spec_has_done_stays_done_whatever_comes_later(wor
         await world.job.reconcile()
         assert (world.job.phase, world.job.workers()) == ("AlreadyCompleted", [])
     assert "already completed at 2026-11-24T00:00:00Z (300 records)" in message(world)
+
+
+async def test_a_spec_that_continues_behind_an_earlier_one_inherits_its_producers(world: World) -> None:
+    """Otherwise `SkipSuperseded` would take the earlier copies for newer records, and skip the rest of their keys."""
+    world.job.apply(uid="0")
+    await world.job.reconcile(2)
+    world.traces.at(40, 40, 40)
+    earlier = run_name(world.traces.key)
+    world.kafka.commit(earlier, {("source", 0): Commit(40, Counts(records=40).to_offset_metadata(producers=[7]))})
+    await delete(world)
+    world.job.apply(uid="1", source={"topic": "source", "range": {"from": {"offset": 40}}})
+    await world.job.reconcile(2)
+    later = run_name(world.traces.key)
+    assert (world.job.phase, later != earlier) == ("Running", True)
+    assert producers_of(world.kafka.groups[later].commits["source", 0].metadata) == {7}
 
 
 # -- the first try moved nothing ---------------------------------------------------------------------------------------
