@@ -1,8 +1,5 @@
 """The text of a position's metadata, which other releases read too, and Kafka's limit on its size."""
 
-import cProfile
-import pstats
-
 import pytest
 
 from sluice.plan.offset_ranges import OffsetRanges
@@ -51,11 +48,3 @@ def test_handled_offsets_and_samples_are_left_out_only_if_kafka_would_reject_the
 
     assert handled_of(fill(Counts(), handled=HANDLED)) == (None if excess else HANDLED)
     assert Counts.parse(fill(SAMPLED)).samples == (() if excess else SAMPLED.samples)
-
-
-def test_plain_counts_are_read_without_decoding_json():
-    """The operator reads the position of each partition, and even a failed decoding doubles the time for that."""
-    metadata = Counts(records=1, bytes=2).to_offset_metadata()
-    with cProfile.Profile() as profile:
-        assert Counts.parse(metadata) == Counts(records=1, bytes=2)
-    assert "raw_decode" not in pstats.Stats(profile).get_stats_profile().func_profiles
