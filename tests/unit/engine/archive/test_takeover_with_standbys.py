@@ -10,7 +10,7 @@ from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.standby.handover import Handover, HandoverStage
 from sluice.plan.times import format_time
 from tests.unit.engine.archive.archives import fail, find_jobs, go_on, open_bucket, replace_kafka, set_restore
-from tests.unit.engine.handover.primaries import REQUEST, change_handover, read_handover
+from tests.unit.engine.archive.handover.primaries import REQUEST, change_handover, read_handover
 
 STANDBYS = {"west-id": "kafka/west"}
 PROMOTED = {"id": "1", "state": "Promoted", "primaryKafkaId": "cluster", "timeline": 1}

@@ -6,7 +6,7 @@ import pytest
 
 from harness.simulated_engine.world import SLUICE, KilledError
 from sluice.plan.standby.handover import HandoverStage
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     cancel,
     close,

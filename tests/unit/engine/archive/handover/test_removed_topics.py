@@ -3,7 +3,7 @@
 import pytest
 
 from harness.simulated_engine.world import CLUSTER, SLUICE
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     change_handover,
     close,

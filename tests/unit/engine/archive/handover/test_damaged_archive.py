@@ -16,7 +16,7 @@ from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.standby.handover import HandoverStage
 from sluice.plan.standby.status import TAKEN_BACK
 from tests.unit.engine.archive.archives import open_bucket
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     REQUEST,
     close,

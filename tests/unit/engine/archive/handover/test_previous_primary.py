@@ -13,7 +13,7 @@ from sluice.plan.handover.closing import DENY_READ, DENY_WRITE
 from sluice.plan.handover.stranded_replays import build_stranded_replays
 from sluice.plan.standby.handover import HandoverStage, LossReport, StrandedOffsets
 from tests.unit.engine.archive.archives import find_jobs, open_bucket, replace_kafka, set_restore
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     REQUEST,
     change_handover,

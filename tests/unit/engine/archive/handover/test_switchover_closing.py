@@ -22,7 +22,7 @@ from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.standby.handover import HandoverStage, LossReport
 from tests.support.commit_metadata import commit_of_streams
 from tests.unit.engine.archive.archives import open_bucket
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     REQUEST,
     cancel,

@@ -5,7 +5,7 @@ from dataclasses import replace
 from sluice.archive.errors import BucketUnreachableError
 from sluice.archive.format.handovers import HandoverChains
 from sluice.plan.standby.handover import Handover, HandoverStage
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     REQUEST,
     close,

@@ -14,7 +14,7 @@ from sluice.plan.standby.allowed_standbys import AgreementName, compute_proof
 from sluice.plan.standby.handover import HandoverStage
 from sluice.worker.archiver.assignment import WriterTopics
 from tests.unit.engine.archive.archives import find_jobs, open_bucket, read_volume
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     REQUEST,
     cancel,

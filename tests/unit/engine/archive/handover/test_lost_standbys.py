@@ -7,7 +7,7 @@ import pytest
 from sluice.plan.erasure.standbys import list_standby_copies
 from sluice.plan.standby.allowed_standbys import AgreementName
 from tests.unit.engine.archive.archives import open_bucket
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     change_handover,
     followed_primary,

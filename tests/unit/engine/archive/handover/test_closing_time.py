@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from harness.simulated_engine.world import in_background
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     deliver_topics,
     followed_primary,

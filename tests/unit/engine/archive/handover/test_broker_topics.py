@@ -4,7 +4,7 @@ import pytest
 
 from sluice.plan.standby.handover import HandoverStage
 from tests.unit.engine.archive.archives import open_bucket
-from tests.unit.engine.handover.primaries import (
+from tests.unit.engine.archive.handover.primaries import (
     followed_primary,
     read_handover,
     read_message,
