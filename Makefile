@@ -75,7 +75,7 @@ newest-kubernetes: ## Run make test and make test-install on the newest Kubernet
 
 lint: venv ## Run only the static checks: formatting, lint, complexity, types, import layers and generated files
 	$(VENV)/bin/ruff format --check -q .
-	# Ruff's cache doesn't notice when a new or deleted module changes the order of imports, so it is disabled.
+	@# Ruff's cache doesn't notice when a new or deleted module changes the order of imports, so it is disabled.
 	@$(VENV)/bin/ruff check -q --no-cache .
 	$(VENV)/bin/complexipy
 	$(VENV)/bin/mypy

@@ -1,0 +1,1 @@
+"""The unit tests, and the integration tests that run against real servers."""
