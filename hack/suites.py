@@ -95,6 +95,8 @@ SIMULATION: Final = Suite(
     "simulation",
     tests=(
         "tests/unit/archive/catalog/test_catalog_model.py",
+        # This test starts pytest and mypy several times, which can exceed the time limit of the quick tests.
+        "tests/unit/bench/mutants/test_small_project.py",
         "tests/unit/bench/test_histories_of_benchmarks.py",
         "tests/unit/engine/",
         "tests/unit/releases/",
