@@ -1,7 +1,5 @@
 """Compiles the C part of the replay worker into the package; all else about the package is in pyproject.toml."""
 
-from __future__ import annotations
-
 import platform
 import subprocess
 import sys

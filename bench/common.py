@@ -1,7 +1,5 @@
 """Code that all benchmarks share: the brokers' JVM options, and storing and printing results."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -7,8 +7,6 @@ only what has changed in Sluice's own code.
 A release that connects over TLS needs a broker that was started with ``strict_ca``.
 """
 
-from __future__ import annotations
-
 import compileall
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Sends batches from memory as fast as the broker accepts them, without idempotence or transactions."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Iterable, Sequence

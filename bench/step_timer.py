@@ -1,7 +1,5 @@
 """A timer for the steps of the operator's event loop, while it works on the doubles of both servers."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 import types

@@ -1,7 +1,5 @@
 """``python -m demo up | disaster | switchover | down``: what ``make demo`` and the ``make demo-*`` targets run."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

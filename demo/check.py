@@ -3,8 +3,6 @@
 Pure: lists in, findings out. Nothing here knows Sluice.
 """
 
-from __future__ import annotations
-
 import datetime
 from collections import Counter
 from collections.abc import Mapping, Sequence

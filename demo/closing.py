@@ -1,7 +1,5 @@
 """Prints the commands to try after each demo. Commands that change something don't run if their line is pasted."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from demo.progress import Steps

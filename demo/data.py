@@ -1,7 +1,5 @@
 """Finds the demo's records that aren't in Kafka yet, and produces them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 

@@ -1,7 +1,5 @@
 """The disaster: flights are archived, their namespace is destroyed, and the cluster comes back from the bucket."""
 
-from __future__ import annotations
-
 import base64
 import copy
 import json

@@ -4,8 +4,6 @@ The package's data is the US Bureau of Transportation Statistics' on-time data f
 It is read from the package's CSV file directly, without importing pandas.
 """
 
-from __future__ import annotations
-
 import csv
 import datetime
 import importlib.util

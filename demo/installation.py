@@ -1,7 +1,5 @@
 """The first steps of each demo: a local Kubernetes, the operator, and Kafka's image."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import ExitStack
 

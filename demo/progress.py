@@ -1,7 +1,5 @@
 """Steps on a terminal: what is being done now, how long each took, and where the output of a failed one is."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 import time

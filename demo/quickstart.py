@@ -1,7 +1,5 @@
 """The quickstart as the demo applies it: with the address of this machine's Kubernetes, by a Kustomize overlay."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """The demo's steps, one method each, in the order in which they are run."""
 
-from __future__ import annotations
-
 import datetime
 import time
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 Two namespaces represent the regions. Both get the manifests of the disaster demo.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

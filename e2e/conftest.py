@@ -7,8 +7,6 @@ They mostly wait, so that groups run side by side on the one Kubernetes: modules
 one-node cluster, and each that needs neither. Those marked ``alone`` run beside no other scenario.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Generator, Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`kubectl apply` rejects invalid input with a solution, both through a CRD's rule and through the webhook."""
 
-from __future__ import annotations
-
 from harness.scenarios import objects
 from harness.scenarios.cluster import KafkaCluster
 from harness.scenarios.kubectl import Kubectl, documents

@@ -1,7 +1,5 @@
 """An Archive of the shared cluster: replays from it, their grants, its commands, and an erasure."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """The guide to Sluice alongside Strimzi, on a computer that can't resolve the brokers' addresses."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The dashboard in a real Chromium, against a real cluster. Screenshots go to ``artifacts/browser/``."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket

@@ -1,7 +1,5 @@
 """Canaries that harm real clients are rolled back. The benchmark ``canary`` runs these cases and many more."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

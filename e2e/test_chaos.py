@@ -1,7 +1,5 @@
 """Under random faults, every acknowledged record is kept once and in order while clients write, read and replay."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import time

@@ -1,7 +1,5 @@
 """The local Kubernetes cluster itself. If Kafka or the operator fails on it, these tests show the broken part."""
 
-from __future__ import annotations
-
 import secrets
 import subprocess
 import sys

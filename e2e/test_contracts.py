@@ -1,7 +1,5 @@
 """Schemas that change: the webhook refuses a breaking one, and workers write old records in the current version."""
 
-from __future__ import annotations
-
 import io
 import json
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Controllers can be added to a running cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

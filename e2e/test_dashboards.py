@@ -1,7 +1,5 @@
 """The dashboards' queries, run on a Prometheus that scrapes the operator's pod and one of its Kafka nodes."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A namespace is lost with its volumes and Secrets. The cluster is restored from its archive with its history."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A group falls behind, its producer is slowed and released, and the group goes back to a snapshot."""
 
-from __future__ import annotations
-
 from harness.scenarios import kafka, objects
 from harness.scenarios.cluster import KafkaCluster, numbered
 from harness.scenarios.environment import Environment

@@ -1,7 +1,5 @@
 """A volume grows by itself while a producer fills it and one of its broker's Services is stuck. No client notices."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Applying unchanged manifests writes nothing, even while records are being produced."""
 
-from __future__ import annotations
-
 import difflib
 import os
 import time

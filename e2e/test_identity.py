@@ -3,8 +3,6 @@
 Its CAs change only when it is given other CAs.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 

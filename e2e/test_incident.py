@@ -1,7 +1,5 @@
 """An incident in the terminal: from a consumer that mishandled some records to their replay."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Certificates, CAs and a User's logins are replaced under a real kubelet: no node restarts, and no client notices."""
 
-from __future__ import annotations
-
 import ssl
 
 import pytest

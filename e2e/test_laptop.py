@@ -1,7 +1,5 @@
 """Commands on a computer that has no route to the brokers' internal addresses."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

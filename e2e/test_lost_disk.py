@@ -1,7 +1,5 @@
 """A node that lost its disk starts empty, rejoins the quorum with a new directory id, and copies its replicas."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from e2e.support.quorum import until_replaced, voters

@@ -1,7 +1,5 @@
 """A Kubernetes node is lost with a broker's disk. The broker restarts on another node with all of its records."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager

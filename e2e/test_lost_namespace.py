@@ -1,7 +1,5 @@
 """A namespace that was deleted comes back from its volumes and Secrets, as docs/guides/backup.md says."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A region fails with its image registry, just after the standby has lost its worker. One operator manages both."""
 
-from __future__ import annotations
-
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path

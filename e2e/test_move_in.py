@@ -1,7 +1,5 @@
 """The guide to moving in, from a Kafka cluster as Strimzi configures it, with clients that are only restarted."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A broker's container is killed, as by the OOM killer. Other brokers take over immediately and nothing is lost."""
 
-from __future__ import annotations
-
 from harness.local_kubernetes.provider import choose
 from harness.scenarios import objects
 from harness.scenarios.cluster import KafkaCluster

@@ -1,7 +1,5 @@
 """Commands for a single broker, which remove it from the middle of its pool or restart it."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import shlex

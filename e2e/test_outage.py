@@ -1,7 +1,5 @@
 """An unreachable Kafka cluster is reported in the conditions of the objects that depend on it."""
 
-from __future__ import annotations
-
 from harness.scenarios import objects
 from harness.scenarios.kubectl import Kubectl, condition
 

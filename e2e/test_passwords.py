@@ -1,7 +1,5 @@
 """Clients that log in with a password."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.scenarios import kafka, objects

@@ -1,7 +1,5 @@
 """The quickstart becomes ready although it is applied in the wrong order, and clients connect from outside."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -3,8 +3,6 @@
 Only a rollback to the previous release is supported, so only its scenarios also roll back and upgrade again.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

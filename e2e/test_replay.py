@@ -1,7 +1,5 @@
 """A replay copies each record exactly once, even if its worker or the operator is killed."""
 
-from __future__ import annotations
-
 import random
 import time
 

@@ -1,7 +1,5 @@
 """A replay that needs approval: RBAC decides who may approve, the audit log records it, and no credentials remain."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

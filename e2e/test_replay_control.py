@@ -3,8 +3,6 @@
 One that takes longer than its credentials live goes on beside the other scenarios.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A group without members is rewound to a time, and the Rewind is undone."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

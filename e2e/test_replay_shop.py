@@ -1,7 +1,5 @@
 """Replays of a shop's orders: selection with validation, a Redrive, and a copy to another cluster."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Other installations of the operator: several replicas, only some namespaces, and the chart's usual values."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

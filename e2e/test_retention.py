@@ -1,7 +1,5 @@
 """Retention classes, holds, deletion windows and erasure."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

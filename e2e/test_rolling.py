@@ -1,7 +1,5 @@
 """Changes to a running cluster: static settings cause a rolling restart, dynamic ones don't, and brokers are added."""
 
-from __future__ import annotations
-
 import json
 
 from harness.chaos.unaware import Unaware

@@ -1,7 +1,5 @@
 """Each command in the alerts' runbooks works on a cluster like the one that the page describes."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

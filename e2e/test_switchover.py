@@ -1,7 +1,5 @@
 """The guide's rehearsal, and then the demo's switchover with fewer flights. One operator manages all clusters."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

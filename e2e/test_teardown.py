@@ -1,7 +1,5 @@
 """Deleting a namespace never gets stuck, and uninstalling the operator loses no data."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.scenarios import objects

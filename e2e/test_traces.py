@@ -1,7 +1,5 @@
 """With the chart's values for tracing, the operator and a worker send a replay's trace to a collector in a pod."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The tutorial's commands work exactly as they are printed, and give the output that the page shows."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

@@ -3,8 +3,6 @@
 The cluster has Pod Security, a quota, injected sidecars and proxies, and another product.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

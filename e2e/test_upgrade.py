@@ -1,7 +1,5 @@
 """Upgrades under load: a slow canary is rolled back, and the next attempt upgrades all nodes and is finalized."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Three machines in three zones: a cluster gets zones while it runs, and consumers read from their own zone."""
 
-from __future__ import annotations
-
 import json
 import os
 

@@ -1,7 +1,5 @@
 """``python -m hack.broker_settings``: writes the names of broker and client settings, read from Kafka's jars."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Sequence

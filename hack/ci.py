@@ -3,8 +3,6 @@
 ``python -m hack.ci CODE``, with the exit code of ``make test``. Runs remember nothing: the commit decides the order.
 """
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

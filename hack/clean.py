@@ -1,7 +1,5 @@
 """``make clean-cache``: removes all that was downloaded and built, so that the next run starts from nothing."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

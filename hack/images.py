@@ -7,8 +7,6 @@ Writes ``build/images/<image>.tar`` (for ``ctr -n k8s.io images import`` and ``k
 what the image is made of does. An image whose inputs haven't changed isn't built again.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """``python -m hack.kafka_defects VERSION``: prints which of the known defects a Kafka version has, by running it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -4,8 +4,6 @@ A class counts if it refers to a logging library, or if its superclass does, sin
 object's class. That is a few too many, which only costs a warning about a logger that doesn't exist.
 """
 
-from __future__ import annotations
-
 import json
 import struct
 import zipfile

@@ -1,7 +1,5 @@
 """The Python packages of ``requirements.lock``, unpacked for the operator's image."""
 
-from __future__ import annotations
-
 import hashlib
 import platform
 import shutil

@@ -1,7 +1,5 @@
 """Runs targets of the Makefile in parallel, logs their output, and reports the time that each took."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

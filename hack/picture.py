@@ -3,8 +3,6 @@
 It shows the dashboard during an incident: one airline's records of some hours are found, and their replay is planned.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

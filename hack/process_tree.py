@@ -1,7 +1,5 @@
 """Finds and kills every process that a command has started, including those that have left its session."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import signal

@@ -8,8 +8,6 @@ and crane has to be logged in. ``publish`` signs by the identity that cosign fin
 a browser), with ``--key`` by a key, and with ``--unsigned`` not at all.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import platform

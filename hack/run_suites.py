@@ -5,8 +5,6 @@ at its end, whatever happened (with ``KEEP=1`` it stays); one that was there bef
 ``SLUICE_STOP_MINUTE``, a phase that still runs at that minute of the outermost ``make`` or ``.ci/run`` is stopped.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

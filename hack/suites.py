@@ -3,8 +3,6 @@
 A hosted workflow reads those names before it has installed anything, so this file imports only the standard library.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Only facts are taken: names, types, ranges and allowed words.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Polling for conditions that can't be watched, and the time limit of all waits in tests."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Final

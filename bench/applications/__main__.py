@@ -22,8 +22,6 @@ A run with ``--recovery``, ``--round`` or ``--application`` keeps the other resu
 its logs remain in the directory that the benchmark prints.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

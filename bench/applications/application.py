@@ -1,7 +1,5 @@
 """The interface between the benchmark's rounds and an application."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

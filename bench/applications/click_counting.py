@@ -1,7 +1,5 @@
 """The results that ``ClickCounts.java`` must have for a given input, and how its real results differ from them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass

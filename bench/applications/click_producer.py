@@ -1,7 +1,5 @@
 """The load of the Kafka Streams applications: users who click in turn."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

@@ -1,7 +1,5 @@
 """The settings that the guide prescribes, so that the benchmark runs what users copy."""
 
-from __future__ import annotations
-
 import re
 
 from harness.manual.docs import blocks

@@ -1,7 +1,5 @@
 """The manual's steps for Kafka itself in a switchover, a failover and a restore."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The figures that follow from the measured rounds, and their goals."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

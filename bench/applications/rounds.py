@@ -1,7 +1,5 @@
 """One round: applications under load on a new primary, a recovery by the manual, and the comparison of results."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -1,7 +1,5 @@
 """Two Kafka Streams applications in one JVM, with their load and the guide's steps."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

@@ -10,8 +10,6 @@ method. These arguments run a single part or a quick trial:
     --scale 0.05 --rounds 1 --peer-rounds 0 --output /tmp/archive.json
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

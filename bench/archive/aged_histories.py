@@ -5,8 +5,6 @@ Vault. A history takes about 12 seconds of CPU time on a 2 GHz Xeon. The seeds a
 ``bench.simulation``, so ``aged_violations`` counts only the histories that fail on the latest code.
 """
 
-from __future__ import annotations
-
 import argparse
 from typing import Any, Final
 

@@ -17,8 +17,6 @@ compare the workers' CPU times, because a worker is busy for most of such a rest
 the CPU time less than the elapsed time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The stored size of archive commits, with the real encoding and with random offsets of up to eight digits."""
 
-from __future__ import annotations
-
 import random
 from base64 import urlsafe_b64encode
 from itertools import product

@@ -6,8 +6,6 @@ deletes the topic. During the restore, the topic's files are measured 20 times p
 counted, and librdkafka compares the keys and values.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import threading

@@ -14,8 +14,6 @@ The records in every archive, upload and restored topic are counted. For each to
 compares the keys, values, timestamps and order with the source.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import zlib

@@ -1,7 +1,5 @@
 """A relay that counts the requests to an S3 server by their price classes."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from typing import NamedTuple

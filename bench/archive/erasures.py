@@ -13,8 +13,6 @@ in each of 20 nights, and no records are added. At the end, the records are coun
 the numbers of requests that a new reader needs for the whole topic.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from collections import Counter

@@ -16,8 +16,6 @@ but only one in 30 of the later commits does, because filling the bucket takes m
 so the benchmark adds a commit every ten seconds itself.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import tempfile

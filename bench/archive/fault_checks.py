@@ -1,7 +1,5 @@
 """Compares an archive's points and their restores with what librdkafka reads and has committed."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -16,8 +16,6 @@ then earlier ones until all faults have been injected. librdkafka reads each res
 translated offset must point to the same record as before.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -1,7 +1,5 @@
 """A relay that drops a response after the server has done its work, or that refuses all connections."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 

@@ -5,8 +5,6 @@ second. It then restores everything, and lets a second archive catch up with all
 include the objects that the operator writes, which amount to about one for every 64 archive commits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random

@@ -9,8 +9,6 @@ and the creation of keys, so all its requests are added once for each hour, whic
 every 64 archive commits is added by calculation. The part also records the size of archive commits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 import time

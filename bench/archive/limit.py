@@ -8,8 +8,6 @@ fetches ahead, and it doesn't verify, encrypt or commit anything.
 end of its last upload.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import mmap

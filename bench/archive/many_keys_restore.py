@@ -7,8 +7,6 @@ Kafka's indexes. The result file also contains the duration, the worker's memory
 copy follows.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Fills a bucket with 30 days of commits, as a writer and the operator would have left them."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

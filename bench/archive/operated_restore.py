@@ -3,8 +3,6 @@
 One worker restores into an external cluster without TLS. It runs the Job's command with the Job's volumes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

@@ -9,8 +9,6 @@ records with zstd and adds headers. The tuned peer uses lz4, no headers, segment
 restored batch.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Runs a program, and measures its duration, CPU time and peak memory from the start of its process."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """An archive of many quiet partitions, generated with the writer's own packs and commits."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The figures of the archive benchmark, computed from the measurements of its parts."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The benchmark's servers, and the workers' files that the operator would create for an archive and a restore."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import signal

@@ -5,8 +5,6 @@ bytes that are committed within 150 seconds of the writer's start with the bytes
 Uploads that are unfinished or uncommitted at the end don't count.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import signal

@@ -1,7 +1,5 @@
 """librdkafka's clients that write while faults happen: plain records, transactions, aborts, and groups' offsets."""
 
-from __future__ import annotations
-
 import random
 import threading
 import uuid

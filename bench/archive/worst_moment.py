@@ -3,8 +3,6 @@
 The computation uses the archive writer's own schedule of full copies.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from bench.archive.following import PARTITIONS_OF_A_TOPIC

@@ -10,8 +10,6 @@ planned, each with the bucket's own latency and with `LATENCY_SECONDS` more. The
 turns planning the older hour, without added latency, and their CPU times are compared.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

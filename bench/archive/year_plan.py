@@ -4,8 +4,6 @@ The last line of output is a `PlanningCost` as JSON. Earlier releases run this m
 package.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import gc

@@ -3,8 +3,6 @@
 The exit code is 1 if a goal is missed, or if the brokers weren't loaded as the benchmark intends.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 import time

@@ -1,7 +1,5 @@
 """Reads traffic from the brokers' metrics, and disk usage from their files, without relying on Sluice."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Clients of librdkafka that write and read all the time, and keep account of each record. They use none of Sluice."""
 
-from __future__ import annotations
-
 import heapq
 import os
 import threading

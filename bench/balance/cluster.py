@@ -1,7 +1,5 @@
 """A MessagingCluster with four brokers. Kafka, the API server and the operator are real, and pods are simulated."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 It reaches Kafka at the addresses in its first argument, without TLS, and sends no other request to a pod.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Any, NoReturn
 

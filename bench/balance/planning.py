@@ -5,8 +5,6 @@ for each of the five `SHAPES`, which differ in their racks and in the cause of t
 slowest of these ten plans. The current code and `RELEASE` take turns, each run in a new process.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import subprocess

@@ -15,8 +15,6 @@ segments. The result file also contains each broker's traffic from producers alo
 the preview's predictions next to what happened, and the plan of a rebalance without ``--by traffic``.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable

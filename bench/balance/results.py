@@ -1,7 +1,5 @@
 """The figures of a rebalance, their goals, and the conditions without which they would prove nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

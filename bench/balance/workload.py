@@ -1,7 +1,5 @@
 """The benchmark's partitions: where they are at first, and how much is written to each."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import combinations

@@ -17,8 +17,6 @@ seconds. The brokers use the ``CALM`` settings of the end-to-end scenarios. ``--
 Kafka clusters side by side, which takes about 32 minutes.
 """
 
-from __future__ import annotations
-
 import argparse
 import secrets
 import shutil

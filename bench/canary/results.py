@@ -1,7 +1,5 @@
 """The result file, which keeps every case that has run, and the figures that follow from those cases."""
 
-from __future__ import annotations
-
 import json
 import os
 import statistics

@@ -4,8 +4,6 @@ A run is divided into legs of several minutes. After each leg, the benchmark che
 the results, so that ``--resume`` can continue from there. The faults are the same as in ``make e2e E2E=chaos``.
 """
 
-from __future__ import annotations
-
 import argparse
 import secrets
 import time

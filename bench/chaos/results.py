@@ -1,7 +1,5 @@
 """The results of the chaos benchmark, which are stored after each leg and summarized by kind of fault."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping, Sequence

@@ -14,8 +14,6 @@ The start of a worker or of the operator is the time to parse its command line a
 The exit code is 1 if a figure misses its goal.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

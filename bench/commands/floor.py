@@ -9,8 +9,6 @@ and runs its connections at the same time, although a command needs one response
 
 # ruff: noqa: E402
 
-from __future__ import annotations
-
 import gc
 
 gc.disable()  # before the imports, during which the collector would run most often

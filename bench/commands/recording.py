@@ -3,8 +3,6 @@
 The file contains the credentials of the Users that the command has chosen.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Sequence

@@ -19,8 +19,6 @@ For a quick trial, pass ``--scale 0.1 --rounds 1 --output /tmp/contracts.json``.
 its goal.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

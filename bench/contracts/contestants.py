@@ -1,7 +1,5 @@
 """The commands of the contestants: Sluice's worker, and loops in Python and Java."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

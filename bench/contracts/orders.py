@@ -1,7 +1,5 @@
 """The input orders in three schema versions, and the expected result of each task. It uses none of Sluice's code."""
 
-from __future__ import annotations
-
 import random
 from array import array
 from collections import defaultdict

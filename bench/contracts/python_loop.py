@@ -3,8 +3,6 @@
 Usage: ``python -m bench.contracts.python_loop migrate|select <bootstrap> <registry> <from> <to>``
 """
 
-from __future__ import annotations
-
 import json
 import sys
 

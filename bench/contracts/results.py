@@ -1,7 +1,5 @@
 """The figures of the contracts benchmark, computed from its runs."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Mapping, Sequence
 from typing import Final

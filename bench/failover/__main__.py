@@ -13,8 +13,6 @@ that lose power. The last part measures a killed broker's log recovery. ``--only
 Simulating a power loss requires the embedded Kubernetes cluster with three nodes (``make cluster-up NODES=3``).
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import hashlib

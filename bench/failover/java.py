@@ -1,7 +1,5 @@
 """Kafka's Java producer in a separate process. It runs VerifiableProducer, which prints each acknowledgement."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import subprocess

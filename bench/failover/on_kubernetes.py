@@ -4,8 +4,6 @@ It covers planned restarts, an upgrade, an upgrade whose operator is killed at e
 Kubernetes nodes.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager

@@ -7,8 +7,6 @@ The figure is the time that Kafka itself logs. Before the broker accepts writes,
 which takes most of the time here.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

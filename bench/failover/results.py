@@ -1,7 +1,5 @@
 """The measurements of kills and restarts, which are stored after each one and summarized as distributions."""
 
-from __future__ import annotations
-
 import json
 import math
 import os

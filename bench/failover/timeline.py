@@ -1,7 +1,5 @@
 """A chart of the time that each write took around an event."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The producers that write while brokers fail: librdkafka clients, and raw requests that measure the brokers alone."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

@@ -4,8 +4,6 @@ Each group has a member, ten partitions and a lag objective. Records arrive and 
 ``/metrics`` is read every 15 seconds. `bench.groups.scale` and `bench.groups.backpressure` describe the parts.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

@@ -5,8 +5,6 @@ is full. A consumer processes 80 records per second. Backpressure is configured 
 ``after: 15s``, and a minimum quota of 10 kB per second.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import os

@@ -1,7 +1,5 @@
 """The figures of the groups benchmark, and their goals."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import ClassVar
 

@@ -16,8 +16,6 @@ The cluster's probe is disabled, and DescribeCluster requests aren't counted, be
 without any groups. The scans after the operator's start or after a Rewind need more requests than the figure shows.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import tempfile

@@ -1,7 +1,5 @@
 """Produces records in bursts, and commits for lagging groups. It knows each record's time, and so the true lag."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -10,8 +10,6 @@ ends them after one minute. The ``caOverlap`` setting is 75 seconds.
 To try one part, pass ``--only rotations --rotations 1 --output /tmp/keys.json``.
 """
 
-from __future__ import annotations
-
 import argparse
 import signal
 from collections.abc import Callable

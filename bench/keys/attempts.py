@@ -1,7 +1,5 @@
 """Requests without permission, each paired with a permitted control request, and the time that a revocation takes."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -5,8 +5,6 @@ Both write, read, and connect again every few seconds, since Kafka checks certif
 ``idle`` only writes, and keeps its credentials until a broker refuses them.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

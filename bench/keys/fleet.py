@@ -1,7 +1,5 @@
 """The load: a Deployment and a User for each kind of client, with a certificate and with a password."""
 
-from __future__ import annotations
-
 import json
 import platform
 import subprocess

@@ -3,8 +3,6 @@
 Any other outcome, such as a timeout, raises an error, because it shows nothing about permissions.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Callable

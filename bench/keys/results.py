@@ -1,7 +1,5 @@
 """The check of the clients' logs, and the figures of all parts. Each part is stored when it ends."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections import Counter

@@ -1,7 +1,5 @@
 """The parts that run under load: requested rotations, renewals of short-lived credentials, and a new quorum CA."""
 
-from __future__ import annotations
-
 import re
 import secrets
 import time

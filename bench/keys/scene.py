@@ -1,7 +1,5 @@
 """Three brokers with ``spec.keys`` in a namespace of their own, and a record of their pods and Users."""
 
-from __future__ import annotations
-
 import secrets
 import ssl
 import threading

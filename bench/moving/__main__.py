@@ -3,8 +3,6 @@
 Each YAML file and each subdirectory of DIRECTORY is one input. The exit code is 1 if a figure misses its goal.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 from collections import Counter

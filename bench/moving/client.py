@@ -3,8 +3,6 @@
 It knows only what a client of the old cluster knows. It prints one line of JSON, with the errors by port.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

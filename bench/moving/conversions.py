@@ -1,7 +1,5 @@
 """Converts an input with the real command line, checks the result, and compares the listeners."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator, Sequence

@@ -3,8 +3,6 @@
 Only manifests and the report's text are compared, so the conversion's own record of read fields plays no part.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Callable, Iterator, Sequence

@@ -6,8 +6,6 @@ that are laid out as Strimzi's are. If the input has an authorizer, as one of th
 User gets the ACLs that the report asks for.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Collection, Iterable, Sequence

@@ -17,8 +17,6 @@ To write tests, use these modes, which record no results:
   --only sluice.plan.topic --uncovered                              print the lines that no unit test executes
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

@@ -1,7 +1,5 @@
 """Collects the tests once, so that forked processes can run any of them without importing anything."""
 
-from __future__ import annotations
-
 import ast
 import gc
 import hashlib

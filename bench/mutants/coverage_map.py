@@ -6,8 +6,6 @@ module, and its lines after they have shifted or changed. An outdated measuremen
 mutation, which can lose a catch but can't invent one.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

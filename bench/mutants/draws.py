@@ -1,7 +1,5 @@
 """Draws mutations at random, and records what the tests make of them."""
 
-from __future__ import annotations
-
 import dataclasses
 import platform
 import random

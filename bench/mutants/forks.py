@@ -1,7 +1,5 @@
 """Runs functions in forked processes, which inherit the collected tests and leave the parent unchanged."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Finds functions in source code, and reads the list of those that guard data."""
 
-from __future__ import annotations
-
 import ast
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Measures which lines of the package each test executes."""
 
-from __future__ import annotations
-
 import sys
 from collections import defaultdict
 from collections.abc import Generator, Sequence

@@ -10,8 +10,6 @@
 6. Docstrings and types: annotations and the first argument of ``cast``.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Collection, Iterator

@@ -1,7 +1,5 @@
 """Lists the mutations of a function."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The ways to change a piece of code: all of mutmut's, and a few more that are typical mistakes in a guard."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Orders the tests of a mutation so that one that catches it is likely to run early."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """The locations of the code that is mutated, of its tests, and of the benchmark's own lists."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """The result file, which is also the state from which an interrupted draw continues."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 from collections import Counter

@@ -1,7 +1,5 @@
 """Runs tests in a forked process, with limits on its time and memory that don't depend on the computer's load."""
 
-from __future__ import annotations
-
 import os
 import resource
 import shutil

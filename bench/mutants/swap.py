@@ -1,7 +1,5 @@
 """Replaces the code of a function in the running process, so that no file changes and nothing is imported again."""
 
-from __future__ import annotations
-
 import gc
 import importlib
 import sys

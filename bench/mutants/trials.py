@@ -1,7 +1,5 @@
 """Decides whether the tests catch a mutation."""
 
-from __future__ import annotations
-
 import gc
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ One run of mypy checks many mutations, because each becomes a renamed copy besid
 mutation shows which errors come from the copying.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

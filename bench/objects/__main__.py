@@ -11,8 +11,6 @@ idle minute after a restart. Both sides then list their objects once a minute in
 minute contains each kind of periodic work.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

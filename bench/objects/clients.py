@@ -1,7 +1,5 @@
 """Eight parallel clients of the API server, and a watch that notices when objects reach the expected state."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import ssl

@@ -3,8 +3,6 @@
 Its certificate is also valid for ``localhost``, because the API server reaches it without a Service here.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys

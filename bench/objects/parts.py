@@ -1,7 +1,5 @@
 """The parts of the benchmark, which run one after the other on the same servers."""
 
-from __future__ import annotations
-
 import asyncio
 import statistics
 import time

@@ -1,7 +1,5 @@
 """The figures of the objects benchmark, their goals, and Strimzi's figures."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Servers on loopback that accept connections and never respond, like brokers behind a broken VPN."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """The benchmark's servers: an API server that calls the operator's webhooks, a Kafka cluster, and the operator."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

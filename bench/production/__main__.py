@@ -3,8 +3,6 @@
 The exit code is 1 if a goal is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The memory that archives and schemas add to the operator. `features_process` measures each in a new process."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

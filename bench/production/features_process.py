@@ -5,8 +5,6 @@ The archives to open, or the schemas to check, are read from standard input.
 It imports only what the operator does, so that the libraries that are loaded at their first use count.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

@@ -4,8 +4,6 @@ A history takes about 7 seconds of CPU time on a 2 GHz Xeon. Histories accumulat
 To repeat the test of the earlier releases, pass ``--rediscover``.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping
 from typing import Any, Final

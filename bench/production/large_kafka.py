@@ -7,8 +7,6 @@ request, it keeps each topic's part of the two large answers until the topic cha
 ``python -m bench.production.large_kafka`` prints its address, and then the number of ended moves for each input line.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import random

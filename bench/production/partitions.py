@@ -14,8 +14,6 @@ includes everything that the operator's process does in the meantime, so those d
 Topics don't count for the median.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -1,7 +1,5 @@
 """The goals of the figures, and what a part of the benchmark returns."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

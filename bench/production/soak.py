@@ -36,8 +36,6 @@ The numbers of files and threads are the lowest values in the last minute of eac
 For a quick trial that writes no results, pass ``--only soak --soak-minutes 6 --soak-scale 0.1``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

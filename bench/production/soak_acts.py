@@ -1,7 +1,5 @@
 """The actions of the soak. Each act returns when it has taken effect, and raises an error otherwise."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import ssl

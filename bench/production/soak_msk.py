@@ -1,8 +1,6 @@
 # mypy: allow-untyped-calls
 """A stand-in for Amazon MSK in the soak: the simulation's Kafka on a socket, with logins by AWS IAM."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import random

@@ -1,7 +1,5 @@
 """A Kubernetes client with retries for the soak test's namespace. It avoids kubectl, which uses too much CPU."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import secrets

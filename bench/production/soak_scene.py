@@ -1,7 +1,5 @@
 """The objects that the operator manages during the soak: two small Kafka clusters, every other kind, and Secrets."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import itertools

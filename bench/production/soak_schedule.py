@@ -1,7 +1,5 @@
 """The schedule of the soak's acts, and the count of the acts that have taken effect."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time

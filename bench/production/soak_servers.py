@@ -4,8 +4,6 @@ They listen on loopback. Pods reach each through a relay at the nodes' address, 
 which credentials the operator sends.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

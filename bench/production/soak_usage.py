@@ -1,7 +1,5 @@
 """The memory, open files and threads of the operator's process, and the soak's figures that follow from them."""
 
-from __future__ import annotations
-
 import re
 import statistics
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 No pod runs, so it reaches Kafka at the address in ``BENCH_KAFKA``, without TLS, and asks no pod anything else.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -14,8 +14,6 @@ linger time of 50 ms, and handle 10,000 records at a time.
 The input "200 B lz4" takes about ten minutes. For a quick trial, pass ``--scale 0.03 --output /tmp/replay.json``.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

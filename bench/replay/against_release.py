@@ -4,8 +4,6 @@ Both take turns replaying the same topic over TLS, for a range that starts at a 
 of their runs, and isn't stored.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import tempfile

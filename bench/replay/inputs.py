@@ -1,7 +1,5 @@
 """The topics to copy, with several record sizes, codecs and batch sizes, and the contestants for each topic."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterator, Mapping

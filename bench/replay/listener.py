@@ -1,7 +1,5 @@
 """The broker's listeners: plain text, or TLS with a client certificate in the layout of a User's Secret."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -4,8 +4,6 @@ If the worker's memory grew with the range, it would be higher in the second hal
 the time that the operator needs to check the worker's progress.
 """
 
-from __future__ import annotations
-
 import asyncio
 import statistics
 import time

@@ -4,8 +4,6 @@ With a directory of credentials, as in `Listener`, the program uses TLS. Its las
 time runs from the first request that fetches or produces records to the last acknowledgement.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

@@ -1,7 +1,5 @@
 """Measures the time and resources of one copy, in this process, in another process, or in finished programs."""
 
-from __future__ import annotations
-
 import os
 import time
 from dataclasses import dataclass

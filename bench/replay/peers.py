@@ -3,8 +3,6 @@
 Both are tuned for speed. They write large batches with the source's compression, and do nothing but copy.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """Exactly-once copies by the replay worker, each in a process of its own, from a plan as the operator makes it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

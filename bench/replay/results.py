@@ -1,7 +1,5 @@
 """The measurements of replays, which are stored for each input and summarized as figures and a table."""
 
-from __future__ import annotations
-
 import json
 import os
 import statistics

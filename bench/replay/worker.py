@@ -4,8 +4,6 @@ The last line of output is a `Run` as JSON, whose time starts before the worker 
 that a worker doesn't import.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -18,8 +18,6 @@ topics. These are the methods:
 A run takes about three minutes. To try only some methods, pass ``--only DeleteTopics --output /tmp/some.json``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

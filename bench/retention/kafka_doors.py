@@ -1,7 +1,5 @@
 """Methods of deleting records through Kafka's API, as a user who has every ACL."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final

@@ -3,8 +3,6 @@
 An accepted request counts as an attempt only after the operator has reconciled it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Methods that make the operator delete records as a super user: consumed records, deletion windows and Erasures."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from bench.objects.stage import CLUSTER, NAMESPACE

@@ -1,7 +1,5 @@
 """The results of the attempts, for each method of deleting records."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path

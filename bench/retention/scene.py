@@ -1,7 +1,5 @@
 """The users who try to delete records, their permissions, and the client that counts the records."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import time

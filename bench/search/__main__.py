@@ -10,8 +10,6 @@ The part ``timeline`` draws a small and a large topic of 50 partitions, in turns
 CPU times are compared, because most of a timeline's time is the command's own CPU time.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

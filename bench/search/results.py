@@ -1,7 +1,5 @@
 """The runs of the search benchmark, and the figures that are computed from them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field

@@ -11,8 +11,6 @@ still fail. The file also lists the fields and enum values that the latest new s
 features that never met.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """A fixed number of histories with new seeds, on all cores. The seeds that have failed before run again first."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Known defects of releases 0.3.0 and 0.5.0, and the failed checks that show them. No check uses these tables."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from bench.simulation.rediscovery import Symptom

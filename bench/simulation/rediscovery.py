@@ -5,8 +5,6 @@ histories continue after a failed check, and a defect is recognized by the check
 failure.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -5,8 +5,6 @@ Kubernetes and Kafka are test doubles.
 The reconciler and its clients are the product's. Each figure is measured in a process of its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import random

@@ -22,8 +22,6 @@ For a small trial of everything, pass ``--scale 0.01 --rounds 1 --output build/s
 figure misses its goal.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -1,7 +1,5 @@
 """Two brokers, between which either Sluice or MirrorMaker 2 copies a topic."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The speed of catching up with a backlog, and the delay under steady traffic."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import statistics

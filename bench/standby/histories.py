@@ -6,8 +6,6 @@ A run draws 500 new histories of the simulation's ``standby`` theme, and needs n
 to 100 histories against each of the releases 0.4.0 and 0.5.0, and counts how many of their known defects break a check.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The requests of a standby's operator and of its worker to the bucket, while no records arrive."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterable

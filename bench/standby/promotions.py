@@ -1,7 +1,5 @@
 """Switchovers and failovers under load. With Sluice, each new primary gets a new standby for the next round."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import random

@@ -1,7 +1,5 @@
 """The figures that follow from the measured rounds, and their goals."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from statistics import median
 from typing import Any, Final

@@ -7,8 +7,6 @@ For each suite, the result file keeps the latest time with its phases and the CP
 every suite has been measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """The sum of the suites' times, which may have been measured in several runs."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any, Final

@@ -3,8 +3,6 @@
 The exit code is 1 if a figure misses its goal.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import logging

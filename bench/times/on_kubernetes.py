@@ -1,7 +1,5 @@
 """The time to delete a namespace and to revoke a replay's credentials, on the local Kubernetes cluster."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Iterator

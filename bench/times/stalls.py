@@ -3,8 +3,6 @@
 Leader election, admission and other clusters have to wait for that step. The test cases are those of the unit tests.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections.abc import AsyncIterator

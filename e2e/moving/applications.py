@@ -4,8 +4,6 @@ Records travel from ``visits`` through ``website`` to ``clicks``, through ``bill
 ``shipping`` to ``parcels``. The Kafka Streams application ``clicks-teams`` counts the clicks of each team.
 """
 
-from __future__ import annotations
-
 import base64
 import subprocess
 from pathlib import Path

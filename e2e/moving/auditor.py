@@ -1,7 +1,5 @@
 """The client that writes the applications' input and counts their output: librdkafka, outside Kubernetes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Runs the steps of ``docs/guides/move-in.md``, with the scenario's namespace and bucket in place of the examples."""
 
-from __future__ import annotations
-
 import base64
 import os
 import secrets

@@ -5,8 +5,6 @@ sidecar's image, and ``EXEMPT`` becomes ``NO_PROXY``. At the path ``WITHOUT_IMAG
 images that no Kubernetes node has.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """The controllers' quorum as Kafka itself describes it."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Additions that are typical of a company's Kubernetes cluster: policies, injection and other products."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 docs/guides/replay-safe-consumers.md explains the program. It needs Python 3.14 and the package confluent-kafka.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """``python -m hack.docs_site``: builds the site into ``build/site``."""
 
-from __future__ import annotations
-
 import sys
 
 from hack.docs_site.build import add_mermaid, build_site

@@ -1,7 +1,5 @@
 """Runs Zensical on the converted pages, and adds Mermaid to the site."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import subprocess

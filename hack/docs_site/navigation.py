@@ -10,8 +10,6 @@ The indexes are ``docs/README.md`` and the ``README.md`` of any directory in ``d
 - Runbooks that no index links to form the last section. Any other page without a link fails the build.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

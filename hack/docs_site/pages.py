@@ -8,8 +8,6 @@ All paths are strings relative to the repository's root. Pages keep their paths 
 or directory leads to a page that shows it, since the project has no public address to send the reader to.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The writer's schedule of full copies, run over years against a model of a topic in which an offset is one byte."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reads an archive by docs/reference/archive-format.md alone: it imports nothing of Sluice."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

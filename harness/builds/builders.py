@@ -1,7 +1,5 @@
 """Two ways to build the same Dockerfile: Docker where it answers, else buildah on a base made by mmdebstrap."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import resource

@@ -1,7 +1,5 @@
 """The cache folder outside of the tree, and how something is put there whole or not at all."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Python from conda-forge, for the base image that is made without Docker. Debian's stable release has an older one."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

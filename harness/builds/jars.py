@@ -1,7 +1,5 @@
 """Kafka's jars, resolved from Maven Central: for the broker image and tests by ``broker_image/pom.xml``."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

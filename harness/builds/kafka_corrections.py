@@ -15,8 +15,6 @@ password if one was deleted. Each rotation deletes one. This keeps the map, even
 library only.
 """
 
-from __future__ import annotations
-
 import struct
 import sys
 import zipfile

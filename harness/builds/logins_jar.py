@@ -3,8 +3,6 @@
 ``python -m harness.builds.logins_jar FOLDER`` does it for the jars in a folder; it needs the standard library only.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

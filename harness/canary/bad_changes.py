@@ -1,7 +1,5 @@
 """Changes with which a broker starts and passes the probe, but refuses some of the cluster's clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Final

@@ -1,7 +1,5 @@
 """The definition of a case, and the settings that several cases use."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 from dataclasses import dataclass

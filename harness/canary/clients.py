@@ -6,8 +6,6 @@ tabs. A *stream* is a sequence of writes that should never stall: one producer's
 transactional id's transactions, or one group's offset commits.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

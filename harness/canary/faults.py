@@ -1,7 +1,5 @@
 """Faults that are confined to single pods of the embedded Kubernetes cluster, and disappear with those pods."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 Each counts as stopped if it is rolled back at the canary, or if the upgrade remains paused there.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -3,8 +3,6 @@
 In all of them, Sluice is allowed to stop a sick leader.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable

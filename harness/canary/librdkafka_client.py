@@ -1,7 +1,5 @@
 """An application with librdkafka, which runs as its own process. `clients` describes its task and its output."""
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

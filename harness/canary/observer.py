@@ -1,7 +1,5 @@
 """A record of what happens to a Kafka cluster's pods, and of what Sluice reports in the meantime."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The periods in which clients couldn't write, computed from the times of their acknowledgements."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """One run of a case: the cluster, its clients, the steps that cases share, and the measurements."""
 
-from __future__ import annotations
-
 import secrets
 import tempfile
 import time

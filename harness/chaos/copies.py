@@ -1,7 +1,5 @@
 """Replays that run one after another during the faults. Each copies a complete topic to a new topic."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

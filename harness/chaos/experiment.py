@@ -1,7 +1,5 @@
 """A chaos experiment: it runs clients, injects faults, and checks what the clients observed."""
 
-from __future__ import annotations
-
 import subprocess
 import threading
 import time

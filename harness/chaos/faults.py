@@ -1,7 +1,5 @@
 """Faults that are injected into a cluster under load, and are always undone afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Protocol

@@ -5,8 +5,6 @@ is missing, doubled or out of order, and the writers only have to remember the e
 records takes 40 MB.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence

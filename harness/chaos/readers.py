@@ -1,7 +1,5 @@
 """Consumers that commit what they have read, and the final read of a topic after the faults are undone."""
 
-from __future__ import annotations
-
 import threading
 import time
 from array import array

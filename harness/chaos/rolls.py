@@ -1,7 +1,5 @@
 """Changes that restart every node during the faults: a static setting and, if possible, Kafka's version."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The schedule of faults, which is generated from a seed so that a run can be repeated."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

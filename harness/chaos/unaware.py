@@ -1,7 +1,5 @@
 """Clients that must not be disturbed: a transactional producer, and a member of a consumer group."""
 
-from __future__ import annotations
-
 import threading
 
 from confluent_kafka import Consumer

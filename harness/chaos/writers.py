@@ -1,7 +1,5 @@
 """Producers of numbered records: an idempotent producer, and a transactional producer that sometimes aborts."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Queries of the chart's dashboards, as Grafana would ask them."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """Runs the ``helm`` command on this project's chart."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Programs of this project that are written in Go, built once for each state of their sources."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The broker image's first process: for the image and for tests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from harness.builds.cache import ROOT

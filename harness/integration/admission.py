@@ -3,8 +3,6 @@
 No pod serves here: the API server calls a listener of the test, which passes on to the replica what it is asked.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import ssl

@@ -1,7 +1,5 @@
 """Runs a Kafka cluster on loopback as Sluice configures it: with the image's entrypoint, TLS and authorization."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Helpers for integration tests of the dashboard: they create topics, open it in Chromium, and find its elements."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

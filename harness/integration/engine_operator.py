@@ -3,8 +3,6 @@
 It stands for every reconciler: it holds a finalizer, makes something outside, writes status, and undoes what it made.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping, Sequence
 from typing import Any

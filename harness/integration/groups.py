@@ -1,7 +1,5 @@
 """Helpers for consumer groups: topics with records, idle members, and committed offsets."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator, Mapping

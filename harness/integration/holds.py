@@ -1,7 +1,5 @@
 """Helpers for tests of RetentionHolds: a Kafka cluster that deletes records immediately, and a user with all ACLs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The complete state of a Kafka cluster, for comparisons, and each broker's view of a topic."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

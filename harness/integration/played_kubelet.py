@@ -1,7 +1,5 @@
 """The Job controller and the kubelet of one namespace. The pods of Sluice's Jobs run as processes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

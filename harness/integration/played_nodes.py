@@ -1,7 +1,5 @@
 """Simulated Kafka nodes and their pods, for an API server without controllers."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ Only the steps that create and restart nodes are left out. With the argument ``-
 waits for are shorter. With ``--small-map``, the offset map reaches its size limit after a few records.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import ExitStack
 from datetime import timedelta

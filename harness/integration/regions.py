@@ -1,7 +1,5 @@
 """Regions that share a bucket. Each has a Kafka broker, a `World`, and its own operator and pods as processes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Releases of the Helm chart on a real API server, and clients with the permissions that they grant."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Replays on a real Kafka: topics with every kind of batch, workers as processes, and an independent checker."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

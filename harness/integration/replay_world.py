@@ -1,7 +1,5 @@
 """Helpers for integration tests of ReplayJobs: brokers with an authorizer, a simulated kubelet, and operator kills."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path

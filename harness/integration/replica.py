@@ -1,7 +1,5 @@
 """Replicas of the operator as processes, with the state that they report and their webhooks."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

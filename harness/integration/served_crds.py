@@ -1,7 +1,5 @@
 """The CRDs on an API server that tests share."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from harness.integration.waiting import eventually

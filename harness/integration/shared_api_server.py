@@ -4,8 +4,6 @@ The API server's audit log says which kinds a test has written, also if it has d
 tests that write none cost no request.
 """
 
-from __future__ import annotations
-
 import json
 import uuid
 from collections.abc import Iterator, Sequence

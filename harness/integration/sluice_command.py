@@ -1,7 +1,5 @@
 """The ``sluice`` command of this tree, as a process: ``python -m harness.integration.sluice_command …``."""
 
-from __future__ import annotations
-
 from sluice.cli.main import app
 
 if __name__ == "__main__":

@@ -1,7 +1,5 @@
 """A cluster that is configured as Sluice does it, and clients that use the contents of a User's Secret."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress

@@ -3,8 +3,6 @@
 What a subject needs beyond it are functions that take a world, as in ``clusters.py`` and ``replay_world.py``.
 """
 
-from __future__ import annotations
-
 import base64
 import uuid
 from collections import Counter

@@ -1,7 +1,5 @@
 """``python -m harness.local_kubernetes up|down|status|load|kubeconfig|binaries``: manages the local Kubernetes."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

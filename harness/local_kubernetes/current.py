@@ -1,7 +1,5 @@
 """The Kubernetes cluster of the current kubeconfig, which is used but never created or deleted."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Kubernetes in Docker, where a Docker daemon is at hand."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 Where the whole Kubernetes is removed, nobody asks for the mark. In that of a kubeconfig, only what has it is removed.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Plain progress lines with each step and its duration, which are also readable in a log without a terminal."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

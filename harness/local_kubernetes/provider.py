@@ -1,7 +1,5 @@
 """The interface of a local Kubernetes cluster's provider, and the choice of a provider."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path

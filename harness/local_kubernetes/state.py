@@ -1,7 +1,5 @@
 """The state directory of the local Kubernetes cluster: its location, its owner and its removal."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

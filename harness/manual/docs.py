@@ -1,7 +1,5 @@
 """Reads the project's Markdown pages, and extracts their links, commands and manifests for tests."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import textwrap

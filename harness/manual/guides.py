@@ -1,7 +1,5 @@
 """The manifests and commands of a guide, so that a test runs what the page tells people to run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Processes and ports of tests."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal

@@ -1,7 +1,5 @@
 """Reads the status of this computer's processes from ``/proc``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

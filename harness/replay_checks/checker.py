@@ -3,8 +3,6 @@
 Each check is noted with what was done to the replay meanwhile; `tests.support.checks` makes a table of them.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Archives in a scenario or the demo."""
 
-from __future__ import annotations
-
 import time
 from datetime import UTC, datetime
 from typing import Final

@@ -1,7 +1,5 @@
 """Artifacts of a failed scenario: the objects, events and logs of every namespace that Sluice acts in."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

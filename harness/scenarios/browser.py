@@ -1,7 +1,5 @@
 """The dashboard as users run it: the command in its own process, and its page in the local Chromium."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import shutil

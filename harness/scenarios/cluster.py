@@ -1,7 +1,5 @@
 """A Kafka cluster under test: its objects in one namespace, and clients that reach it from outside."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterable

@@ -4,8 +4,6 @@
 the images; the operator is installed from ``helm/sluice``, as anybody would install it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

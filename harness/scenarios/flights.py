@@ -1,7 +1,5 @@
 """The incident for the terminal and browser scenarios: four hours of one airline's flights are mishandled."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 from typing import Final

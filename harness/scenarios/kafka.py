@@ -3,8 +3,6 @@
 It is another implementation than the operator's and the replay worker's, so what it reads is an independent witness.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import time

@@ -1,7 +1,5 @@
 """Runs the ``kubectl`` command, and waits for objects by watching them."""
 
-from __future__ import annotations
-
 import json
 import os
 import queue

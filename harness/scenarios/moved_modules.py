@@ -4,8 +4,6 @@ The simulation, several benchmarks and the tests of stored formats run current c
 release's own imports remain as they are, and each current name is only a second name for the same module.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final

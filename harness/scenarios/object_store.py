@@ -1,7 +1,5 @@
 """An S3 server in the local Kubernetes. It has a namespace and a volume of its own, so it outlives any Kafka."""
 
-from __future__ import annotations
-
 import base64
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Builds minimal manifests for scenarios, and moves the quickstart's manifests to another namespace."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final

@@ -4,8 +4,6 @@ The clients keep trying while their cluster rejects them. So they notice if a st
 closes too late.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

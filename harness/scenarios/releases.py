@@ -1,7 +1,5 @@
 """An earlier release, made from the repository's history: its chart with the CRDs, and its images."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import platform

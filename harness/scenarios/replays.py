@@ -1,7 +1,5 @@
 """Helpers for replays in a scenario: their topics, their progress and their outcome."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A namespace with every kind of object, for the scenario and the benchmark that delete it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from harness.scenarios import objects

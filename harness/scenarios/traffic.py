@@ -1,7 +1,5 @@
 """Load during a fault: a producer that writes until it is stopped, and a check for lost or reordered records."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ long as it touches Kubernetes: also while fixtures of any scope start and end, a
 whose fixtures may have pods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from contextlib import ExitStack
 from typing import Final

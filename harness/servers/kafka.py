@@ -3,8 +3,6 @@
 KRaft nodes come from the jars of ``broker_image/pom.xml``, brokers with ZooKeeper from those of ``old-kafka.pom.xml``.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """The operator's settings of a connection, for the independent client of tests and benchmarks."""
 
-from __future__ import annotations
-
 from sluice.kafka.settings import CLIENT_ID, ConnectionSettings
 
 

@@ -1,7 +1,5 @@
 """Real object stores for tests: SeaweedFS and MinIO for S3, and Azurite for Azure's blobs."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

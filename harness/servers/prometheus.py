@@ -1,7 +1,5 @@
 """A real Prometheus on loopback, which scrapes what a test serves."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

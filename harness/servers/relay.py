@@ -1,7 +1,5 @@
 """A TCP relay that a test can cut like a network, so that data in transit arrives late or is lost."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable

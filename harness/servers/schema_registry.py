@@ -5,8 +5,6 @@ Karapace lacks and Confluent documents: GUIDs, and references of JSON Schemas. I
 Apache's library, of JSON Schemas only new properties, and of Protobuf nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -3,8 +3,6 @@
 An idle JVM wakes up hundreds of times a second, and each of pytest's workers has up to five.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """A relay with a limited rate."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

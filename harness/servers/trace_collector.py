@@ -1,7 +1,5 @@
 """A collector of traces on loopback, which decodes with OpenTelemetry's own protocol classes."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterable, Iterator

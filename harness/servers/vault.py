@@ -1,7 +1,5 @@
 """A real Vault for tests, with its transit engine. It keeps everything in memory."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

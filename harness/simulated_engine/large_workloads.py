@@ -3,8 +3,6 @@
 Each workload enters the context manager ``timed`` for the part that the benchmark measures.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager

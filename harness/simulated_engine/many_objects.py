@@ -1,7 +1,5 @@
 """Helpers that run thousands of objects on the test doubles, with the real index, edge, queue and reconcilers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -7,8 +7,6 @@ await archive.commit(point=True, groups={"billing": {PartitionId(orders, 0): 1}}
 assert [r.offset for r in await read_archived(archive.repository, orders, 0)] == [0, 1, 2]
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

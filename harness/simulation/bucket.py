@@ -5,8 +5,6 @@ The tests in ``tests/integration/archive`` compare them with SeaweedFS, MinIO, A
 ``bucket = MemoryBucket(); store = bucket.open(); reader = bucket.open_signed_reader(); root = make_root_key()``
 """
 
-from __future__ import annotations
-
 import asyncio
 import builtins
 import itertools

@@ -1,7 +1,5 @@
 """An archive in memory that a test fills itself, in place of the writer, and the grants for it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple

@@ -8,8 +8,6 @@ An injected sidecar is the first container of its pod. It fails at once, or runs
 deadline. Its exit code would be fatal if it were the worker's.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib

@@ -1,7 +1,5 @@
 """Kills an operator after a given number of side effects, so that tests can check its recovery from each one."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

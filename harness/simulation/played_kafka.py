@@ -1,7 +1,5 @@
 """A simulated Kafka cluster for tests of node management, which returns the state that the test sets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """CAs, certificates and PKCS#12 stores of the kinds that Strimzi creates."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Pods that run a shell script in Sluice's broker image, which has Java and Kafka's jars."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

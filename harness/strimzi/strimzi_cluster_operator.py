@@ -1,7 +1,5 @@
 """The stand-in for Strimzi's Cluster Operator, which reverts changes to the objects of a Kafka object."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from harness.scenarios.kubectl import Body, Kubectl

@@ -1,7 +1,5 @@
 """The stand-in for Strimzi's Topic Operator and User Operator, which share the Entity Operator's pod."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The Kafka settings and the pod that Strimzi gives the only node of a cluster."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from harness.scenarios.kubectl import Body

@@ -1,7 +1,5 @@
 """The names, labels and owner references of the objects that Strimzi creates, and the state of Strimzi's own kinds."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Mapping, Sequence

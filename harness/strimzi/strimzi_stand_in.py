@@ -1,7 +1,5 @@
 """A stand-in for Strimzi's operators. It creates what they create for a team's manifests, and reverts as they do."""
 
-from __future__ import annotations
-
 import ipaddress
 import secrets
 import threading

@@ -1,7 +1,5 @@
 """Certificates for tests that talk TLS to a Kafka on loopback."""
 
-from __future__ import annotations
-
 import ipaddress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta

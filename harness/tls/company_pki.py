@@ -1,7 +1,5 @@
 """A company's PKI for tests: roots, intermediates and leaves, also with faults."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 from collections.abc import Sequence

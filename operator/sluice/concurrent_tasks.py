@@ -1,7 +1,5 @@
 """Helpers for asyncio: run coroutines concurrently, and let other tasks run during a long loop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Coroutine, Iterable
 from typing import Any

@@ -3,8 +3,6 @@
 ``lru_cache`` keeps a result until its room is needed, so a long-running operator would grow for months.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import OrderedDict

@@ -10,8 +10,6 @@ Each caller chooses its CAs, its timeout, its limit, and whether it uses the pro
 behaviour: docs/reference/outgoing-connections.md lists them.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 from collections.abc import AsyncIterator, Mapping

@@ -5,8 +5,6 @@ The operator's TLS connections and a restore's downloads come and go in bursts, 
 as large as it has ever been.
 """
 
-from __future__ import annotations
-
 import ctypes
 import platform
 import threading

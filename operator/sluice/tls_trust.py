@@ -1,7 +1,5 @@
 """The checks of the certificates of the servers that Sluice connects to."""
 
-from __future__ import annotations
-
 import ssl
 from functools import cache
 

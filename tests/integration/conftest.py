@@ -1,7 +1,5 @@
 """Fixtures of the integration tests: a real API server, and a Kafka cluster with an authorizer."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 from contextlib import ExitStack
 from pathlib import Path

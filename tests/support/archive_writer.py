@@ -1,7 +1,5 @@
 """The files of an archive's writer as the operator would give them, and a plain reader of what it has written."""
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Iterable, Mapping

@@ -3,8 +3,6 @@
 ``SLUICE_TEST_CHECKS`` names a file to which the same is added, a line for each check.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Generator, Iterator
 from pathlib import Path

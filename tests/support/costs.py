@@ -1,7 +1,5 @@
 """Tells at the end of a run which test files used the processor most, with all the processes that they started."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections import defaultdict

@@ -3,8 +3,6 @@
 The fields are found from the types, so a test that uses these changes also covers the fields that are added later.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator, Mapping, Sequence, Set
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Fixtures for every test: a plugin that the root ``conftest.py`` names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

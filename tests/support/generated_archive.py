@@ -4,8 +4,6 @@ Every partition of one topic gets 50 records in each commit, every 10 s. Their t
 commits' times. Hashes link commits only within a block of 64, so the archive can't expire or be verified.
 """
 
-from __future__ import annotations
-
 from harness.simulation.archive_builder import START_MS, ArchiveBuilder
 from sluice.archive.format.chain import FAN_OUT, commit_name, digest_of
 from sluice.archive.format.documents import encode_commit

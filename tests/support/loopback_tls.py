@@ -1,7 +1,5 @@
 """TLS for a test's own server on 127.0.0.1."""
 
-from __future__ import annotations
-
 import ssl
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address

@@ -3,8 +3,6 @@
 Each relay shows another cluster id, and has Sluice's own topics to itself. So many share a broker.
 """
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Collection, Mapping

@@ -4,8 +4,6 @@ Any text in the source that reads like words counts, so nobody has to list a new
 read in one sitting: ``PYTHONPATH=operator .venv/bin/python -m tests.support.messages``.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """A network namespace with only a loopback interface, for servers that insist on listening on all addresses."""
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os

@@ -3,8 +3,6 @@
 The topics `EXISTING_TOPICS`, ``__consumer_offsets`` and ``__transaction_state`` have to exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, NamedTuple
 

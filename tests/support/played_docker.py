@@ -4,8 +4,6 @@ It answers what ``harness/local_kubernetes/kind.py`` and the real kind ask. As a
 folder.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import uuid

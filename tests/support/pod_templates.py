@@ -1,7 +1,5 @@
 """A pod template with everything that users may add to Kafka's pods, as it stands in YAML."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import yaml

@@ -6,8 +6,6 @@
 It sees the commands that run in pytest's process, and the conditions that the operator's code builds there.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Generator, Iterator, Mapping, Sequence
 from functools import cache

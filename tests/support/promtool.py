@@ -1,7 +1,5 @@
 """The chart's alert rules, and Prometheus's tool that tests them."""
 
-from __future__ import annotations
-
 import subprocess
 
 from harness.chart.helm import CHART

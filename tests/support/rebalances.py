@@ -1,7 +1,5 @@
 """A cluster with disks and traffic, on which the steps of a rebalance are played."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

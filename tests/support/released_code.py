@@ -8,8 +8,6 @@ assert run_in_release(read_groups, objects) == {"billing": 7}
 The default is the previous release, because that is the only one to which a rollback is supported.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import pickle

@@ -1,7 +1,5 @@
 """Restore points of a Kafka, taken by the archive's own writer in this process."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping

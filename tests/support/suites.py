@@ -3,8 +3,6 @@
 A run of a suite also prints each failure immediately, because it may be stopped before pytest prints its summary.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Generator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Settings of topics as people and tools may type them, and near misses, drawn from a seed."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

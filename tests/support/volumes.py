@@ -1,7 +1,5 @@
 """Volumes as nodes have them in Kubernetes: one can be full, and grow while it is mounted; another can fail."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

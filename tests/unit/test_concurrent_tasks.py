@@ -1,7 +1,5 @@
 """What is done side by side ends together, and leaves no trace in the task that asked for it."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 

@@ -1,7 +1,5 @@
 """The benchmark of applications notices wrong results of Debezium and Flink."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 All servers and proxies here are the tests' own, on 127.0.0.1.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -1,7 +1,5 @@
 """The libraries that Sluice imports are declared, and the private names that it uses are listed and bounded."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 import re

@@ -4,8 +4,6 @@ Give the fact a reason, a status field or an attribute of the error instead, and
 two whole messages, to find out whether there is something new to report, doesn't depend on their wording.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Which connections go through the proxy of the environment."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """A table that changes all the time, and its copy, which Debezium's source and JDBC sink keep up to date."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

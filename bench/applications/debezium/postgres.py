@@ -1,7 +1,5 @@
 """A PostgreSQL server on loopback, with logical replication."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import shutil

@@ -1,7 +1,5 @@
 """The comparison of a table with its copy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from bench.applications.application import Comparison

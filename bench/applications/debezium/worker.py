@@ -1,7 +1,5 @@
 """A Kafka Connect worker with Debezium's plugins, and its REST API."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

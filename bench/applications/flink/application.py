@@ -1,7 +1,5 @@
 """A Flink job that numbers visits, with the guide's steps for each kind of recovery."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

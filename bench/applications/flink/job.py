@@ -1,7 +1,5 @@
 """The Flink job as a process, which contains its own Flink cluster on loopback."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import subprocess

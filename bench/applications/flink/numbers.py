@@ -1,7 +1,5 @@
 """The comparison of the job's output with the numbers that follow from its input."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """A few requests to the API server, with nothing but the standard library."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

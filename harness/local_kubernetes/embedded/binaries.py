@@ -1,7 +1,5 @@
 """Programs of the embedded Kubernetes: fetched or built once into the cache folder, then taken from there."""
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -1,7 +1,5 @@
 """Cgroups of the nodes: one parent a node, under which its kubelet puts every pod (cgroup v1, hybrid and v2)."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

@@ -5,8 +5,6 @@ runc; it changes what a broker's container is started with, and then is runc. Mo
 machines whose clock is set.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

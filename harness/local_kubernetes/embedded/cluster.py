@@ -1,7 +1,5 @@
 """The embedded Kubernetes as a provider: one node or three on this machine."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -1,7 +1,5 @@
 """etcd and kube-apiserver, which are enough for tests of CRDs, RBAC and the engine, and start without root."""
 
-from __future__ import annotations
-
 import random
 import signal
 import socket

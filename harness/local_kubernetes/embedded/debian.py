@@ -1,7 +1,5 @@
 """Programs that Debian and Ubuntu have ready-made: unpacked from their packages, and nothing is installed."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Sequence

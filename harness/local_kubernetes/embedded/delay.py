@@ -3,8 +3,6 @@
 The kernels that this runs on have no netem. Encrypted connections pass through as they are.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Failures of nodes and networks. All can be undone, and ``up`` and ``down`` undo those of a killed run."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Names of services and pods: CoreDNS as a process on the first node's address."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from harness.local_kubernetes.embedded import binaries, network, pki

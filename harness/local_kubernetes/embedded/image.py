@@ -1,7 +1,5 @@
 """A one-layer image archive, written without any image tool."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -1,7 +1,5 @@
 """Removal of everything that an embedded cluster made, in whatever state it was left."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import re

@@ -1,7 +1,5 @@
 """The pods' network: one bridge a node, and rules that keep pods from reaching anything outside."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

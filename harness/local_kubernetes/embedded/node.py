@@ -1,7 +1,5 @@
 """A node: its own containerd and kubelet, with files, socket, network and cgroup of their own."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Debian packages that the embedded Kubernetes needs."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

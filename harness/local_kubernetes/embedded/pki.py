@@ -1,7 +1,5 @@
 """Certificates and kubeconfigs of the embedded Kubernetes."""
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 from collections.abc import Iterable

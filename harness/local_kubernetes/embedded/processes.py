@@ -5,8 +5,6 @@ own pid file before it becomes the program: no moment of a killed ``up`` leaves 
 somebody else is ever taken for ours.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Programs that conda-forge has ready-made: fetched in seconds, where building them takes minutes."""
 
-from __future__ import annotations
-
 import asyncio
 import platform
 from concurrent.futures import ThreadPoolExecutor

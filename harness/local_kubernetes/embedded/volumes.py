@@ -8,8 +8,6 @@ in a file, and its expansion is refused as a cloud would: a mounted ext4 grows o
 root in a container often lacks.
 """
 
-from __future__ import annotations
-
 import argparse
 import errno
 import os

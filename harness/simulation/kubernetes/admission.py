@@ -1,7 +1,5 @@
 """Admission by the webhook configurations, policies and bindings that are in the store."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 

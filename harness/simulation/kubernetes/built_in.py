@@ -1,7 +1,5 @@
 """The defaults and validation that Kubernetes has built in, for every object's metadata and for its own kinds."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re

@@ -4,8 +4,6 @@ The library that replays use lacks Kubernetes' functions for strings, lists and 
 Types aren't checked and costs aren't counted: the tests of the CRDs leave that to a real API server.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from datetime import datetime, timedelta

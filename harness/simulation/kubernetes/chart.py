@@ -1,7 +1,5 @@
 """The CRDs, webhooks and admission policies of the tree that ``sluice`` is imported from."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

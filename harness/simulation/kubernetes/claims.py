@@ -1,7 +1,5 @@
 """The API server's validation and admission of changes to PersistentVolumeClaims."""
 
-from __future__ import annotations
-
 from harness.simulation.kubernetes.errors import ApiError, FieldError, refuse_as_invalid
 from harness.simulation.kubernetes.store import StoredObject
 from harness.simulation.kubernetes.values import omit

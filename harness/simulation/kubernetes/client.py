@@ -1,7 +1,5 @@
 """The product's own client, with the double in the place of its connections."""
 
-from __future__ import annotations
-
 from urllib.parse import parse_qsl, unquote
 
 import orjson

@@ -1,7 +1,5 @@
 """The two controllers that delete: the garbage collector, and the one that empties namespaces."""
 
-from __future__ import annotations
-
 from harness.simulation.kubernetes.store import StoredObject
 from sluice.api.objects import Key
 

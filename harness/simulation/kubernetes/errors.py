@@ -1,7 +1,5 @@
 """Refusals of the API server, with its codes, reasons and words."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import orjson

@@ -1,7 +1,5 @@
 """The kinds that the API server serves, and the shape of the built-in ones as far as ownership needs it."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from harness.simulation.kubernetes.chart import load_crds

@@ -1,7 +1,5 @@
 """A user's kubectl: the same requests, through admission."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import orjson

@@ -3,8 +3,6 @@
 A path is a tuple of the steps that ``fieldsV1`` has. The owners of an object map each manager to its paths.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from functools import lru_cache
 from typing import NamedTuple

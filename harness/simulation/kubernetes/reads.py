@@ -1,7 +1,5 @@
 """Serves lists of objects, with selectors and pagination, and the API server's version, discovery and schemas."""
 
-from __future__ import annotations
-
 import re
 
 import orjson

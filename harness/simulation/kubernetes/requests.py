@@ -1,7 +1,5 @@
 """The data classes of a request to the API server, of its response, and of its entry in the journal."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, NamedTuple

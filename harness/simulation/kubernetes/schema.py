@@ -1,7 +1,5 @@
 """Applies a CRD's schema to an object: pruning, defaults, validation with ratcheting, and rules in CEL."""
 
-from __future__ import annotations
-
 import re
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """The simulated API server, which handles HTTP-like requests and gives tests direct access to its objects."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import random as random_module

@@ -1,7 +1,5 @@
 """A stand-in for etcd, which stores objects by key, assigns resource versions, and notifies watchers."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """JSON values that are never changed in place, so that an object shares its unchanged parts with its predecessor."""
 
-from __future__ import annotations
-
 import orjson
 
 

@@ -1,7 +1,5 @@
 """The operator's side of admission: the product's handlers, called as kopf calls them, without its server."""
 
-from __future__ import annotations
-
 import base64
 import logging
 

@@ -1,7 +1,5 @@
 """The steps of a write to the API server. Admission runs between them, and only the last one changes the store."""
 
-from __future__ import annotations
-
 import uuid
 from datetime import UTC, timedelta
 

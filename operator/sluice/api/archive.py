@@ -1,7 +1,5 @@
 """Archive: an encrypted copy of a cluster's topics in a bucket, from which replays read and a lost cluster is restored."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final, Literal
 

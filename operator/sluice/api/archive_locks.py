@@ -1,7 +1,5 @@
 """The parts of an Archive's status with which the operator continues its locks and deletions after a restart."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp

@@ -1,7 +1,5 @@
 """Backpressure: a ConsumerGroup asks for limits on Users, and each User's reconciler sets them as quotas."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

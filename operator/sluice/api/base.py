@@ -1,7 +1,5 @@
 """Parts that all kinds share: naming, references, conditions, and helpers that attach CEL rules to a model."""
 
-from __future__ import annotations
-
 import datetime
 from collections.abc import Mapping, Sequence
 from enum import StrEnum

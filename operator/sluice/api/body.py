@@ -1,7 +1,5 @@
 """Kubernetes objects as unparsed JSON, and the parts that they may lack. Imports no models, so it is quick to load."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

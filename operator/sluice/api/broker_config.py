@@ -1,7 +1,5 @@
 """Broker configurations that the operator owns: it computes them, so users may not set them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

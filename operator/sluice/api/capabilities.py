@@ -1,7 +1,5 @@
 """The features of Sluice that work with an external Kafka, and those that don't."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from pydantic import Field

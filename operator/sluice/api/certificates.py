@@ -1,7 +1,5 @@
 """A cluster's own certificates and CAs: requests to replace them, and their status."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

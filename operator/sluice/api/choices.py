@@ -1,7 +1,5 @@
 """Choices that a spec gives and that workers and commands use, too. They start sooner, because no models are here."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -1,7 +1,5 @@
 """MessagingCluster: Kafka nodes run by Sluice, or a Kafka that already exists."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """The status of a MessagingCluster. Commands that show a cluster load it without the spec in `sluice.api.cluster`."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import ANNOTATE_COMMAND, Model, Status

@@ -1,7 +1,5 @@
 """Certificates and CAs of the company's PKI: from a Secret, or from an issuer of cert-manager."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from pydantic import Field

@@ -3,8 +3,6 @@
 What Sluice's own rules look at is typed. The rest is passed on, and judged by the API server.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from pydantic import Field

@@ -5,8 +5,6 @@ references, no ``anyOf`` for optional fields, no ``title``, and says the width o
 into the other, and adds what the `Kind` declares: names, printer columns, and rules about the object as a whole.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from typing import Any, Final, cast

@@ -1,7 +1,5 @@
 """Headers of dead letters that the workers, the operator and the commands all need to know."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

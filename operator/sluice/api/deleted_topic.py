@@ -1,7 +1,5 @@
 """DeletedTopic: a topic whose Topic object was deleted, and that is kept in Kafka for its deletion window. Sluice creates it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Durations as people write them in specs and commands: ``7y``, ``2w``, ``7d``, ``12h``, ``90m``, ``1d12h``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Annotated, Any, Final, get_args

@@ -1,7 +1,5 @@
 """Erasure: removes all records of one key from a topic, and proves that they are gone."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The phases of an Erasure, and the places that may keep a key. Commands load them without the kind's models."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -1,7 +1,5 @@
 """A Kafka that already exists: where it is, and how Sluice authenticates there."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Failover of lost brokers: Sluice's policy, confirmations of irreversible steps, and their outcomes."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from enum import StrEnum
 from typing import Annotated

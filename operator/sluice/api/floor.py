@@ -1,7 +1,5 @@
 """Minimum retentions: the time for which a retention class has promised to keep the records of a topic."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Settings of a topic that Sluice changes for a while, and remembers in a status until it has put them back."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model

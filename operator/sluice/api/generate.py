@@ -4,8 +4,6 @@ Made are ``crds/``, the Helm chart's copy of them, its dashboards, the pages of 
 ``docs/reference/``, and the copy of the runbooks and troubleshooting guides that ``kubectl sluice dashboard`` shows.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """ConsumerGroup: a group's start position and lag objective; clients create the group itself."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

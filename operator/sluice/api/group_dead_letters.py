@@ -1,7 +1,5 @@
 """A ConsumerGroup's dead-letter topic: its limits, and what is known of the records in it."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model, cel, pattern_message, rules

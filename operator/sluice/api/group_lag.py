@@ -1,7 +1,5 @@
 """Status of a ConsumerGroup: members, stuck partitions, the error budget, and lag on request."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

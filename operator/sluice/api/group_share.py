@@ -1,7 +1,5 @@
 """Share groups (KIP-932): their settings, and the record of those that Sluice has set."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Snapshots of a group's committed offsets: their schedule, their status, and how a replay names one by time."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Keys: how long credentials live, and the logins by which a principal has several credentials at a time."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

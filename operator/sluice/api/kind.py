@@ -1,7 +1,5 @@
 """The declaration of a kind. Each stands at the end of the module with its models, and `objects.KINDS` lists them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final

@@ -3,8 +3,6 @@
 Values are judged by Kubernetes alone, whose release decides what they may be.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Listeners through which clients reach the brokers of a MessagingCluster that Sluice runs."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final, Literal
 

@@ -1,7 +1,5 @@
 """Log levels of a MessagingCluster's Kafka nodes."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Maintenance windows: times when nodes may be restarted for an unrequested change, such as a new Sluice release."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """The part of a MessagingCluster's status from which restarts, drains and undrains get into the audit log."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Node pools of a MessagingCluster: roles, volumes and Java options of nodes that are alike."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """Requests for single Kafka nodes, which are annotations of a MessagingCluster, and their progress in its status."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from enum import StrEnum

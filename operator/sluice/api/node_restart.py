@@ -1,7 +1,5 @@
 """The request to restart one Kafka node, which is an annotation of a MessagingCluster, and its record in the status."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from enum import StrEnum

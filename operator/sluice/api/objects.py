@@ -1,7 +1,5 @@
 """A watched object, read once into types: metadata that Sluice uses, the spec, and the last status."""
 
-from __future__ import annotations
-
 import datetime
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The status of a cluster's open listeners: whether they allow anything, and which clients still use them."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp

@@ -1,7 +1,5 @@
 """Replica placement: when Sluice moves replicas between brokers, and how fast."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Users' additions to the pods that Sluice runs: fields of Kubernetes' pods, under their Kubernetes names."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Kubernetes' quantities, such as ``500m`` and ``1.5Gi``."""
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 from typing import Final

@@ -5,8 +5,6 @@ Input that no CRD has checked (the CLI's manifests, replays' plans) is validated
 field is a typo, or an instruction that must not be ignored.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Mapping, Sequence

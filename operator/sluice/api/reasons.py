@@ -1,7 +1,5 @@
 """Reasons of conditions and Events. No models here: code that only reports reasons needs none."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -6,8 +6,6 @@
 The options are part of the value so that a request is a single write, which can't be seen or restored in part.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

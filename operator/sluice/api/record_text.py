@@ -4,8 +4,6 @@ Anybody who may read the object can read them, and they are deleted with it. The
 archive last longer or reach others, so they leave these fields out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, Any, Final, get_args
 

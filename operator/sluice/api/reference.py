@@ -1,7 +1,5 @@
 """Reference pages for users, one a kind, made from the same schemas as the CRDs."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

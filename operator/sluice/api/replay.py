@@ -1,7 +1,5 @@
 """The kind ReplayJob with its status. The spec is in `sluice.api.replay_spec`."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final, TypeVar
 

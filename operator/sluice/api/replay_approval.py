@@ -1,7 +1,5 @@
 """Approvals that let a ReplayJob begin."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model

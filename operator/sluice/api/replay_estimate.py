@@ -1,7 +1,5 @@
 """Estimate from a dry run of a ReplayJob."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp

@@ -1,7 +1,5 @@
 """Headers that mark replayed records."""
 
-from __future__ import annotations
-
 from typing import Final
 
 JOB_HEADER: Final = "sluice-replay-job"

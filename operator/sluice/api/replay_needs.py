@@ -1,7 +1,5 @@
 """Requirements on a ReplayJob's spec by mode, as messages for users whose spec breaks them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 COPY_NEEDS: Final = (

@@ -1,7 +1,5 @@
 """Pace of a ReplayJob: its rate limits, and the conditions that make it wait."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model, cel, rules

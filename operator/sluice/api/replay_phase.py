@@ -1,7 +1,5 @@
 """The phases of a ReplayJob."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The frozen plan of a Copy or a Redrive: which offsets of which partitions, and where they go."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp, omit_default

@@ -1,7 +1,5 @@
 """Requirements that replays must meet before they begin, set by a cluster or by a source or target topic."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model

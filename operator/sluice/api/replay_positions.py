@@ -1,7 +1,5 @@
 """The dead letters that a dismissal has chosen by their positions."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import Field, model_validator

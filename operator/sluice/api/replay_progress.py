@@ -1,7 +1,5 @@
 """Progress of a Copy or a Redrive, and the causes of its delays."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp

@@ -1,7 +1,5 @@
 """Range of a ReplayJob in a topic: start, end and partitions."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """Settings of a ReplayJob of mode Redrive: the format of the dead letters, and their allowed destinations."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Settings and outcome of a ReplayJob of mode Rewind, which moves a group's positions."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """Selection of records from a ReplayJob's range, and changes to the selected records."""
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from typing import Annotated, Final

@@ -1,7 +1,5 @@
 """Source of a Copy or a Redrive: one topic, or several with a target each; and the plan for each topic."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from pydantic import Field, model_validator

@@ -3,8 +3,6 @@
 This module contains the spec. `sluice.api.replay` adds the status, which a listing of replays doesn't have to load.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from pydantic import Field, model_validator

@@ -1,7 +1,5 @@
 """Target of a Copy: the topic and its partitions."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Validation of the values that a ReplayJob copies, and its report on invalid values."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Requests and limits of replay workers, and Kubernetes' quantities."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """Restarts of a User's clients after a change of its credentials."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

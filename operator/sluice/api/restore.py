@@ -1,7 +1,5 @@
 """The restore of a new cluster from an Archive: `spec.restoreFrom` and `status.restore` of a MessagingCluster."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

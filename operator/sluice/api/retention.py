@@ -1,7 +1,5 @@
 """Retention classes: how long the topics of a cluster keep records, at least and at most."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """RetentionHold: keeps all records of topics, whatever their retention says, until it ends or is released."""
 
-from __future__ import annotations
-
 import datetime
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """Status of a Topic about records that will soon be deleted, or were deleted too early."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp

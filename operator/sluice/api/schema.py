@@ -1,7 +1,5 @@
 """Schema of the values of a topic's records, its versions, and a cluster's schema registry."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """The id that a schema registry gives to a version of a schema."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

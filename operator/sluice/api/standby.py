@@ -1,7 +1,5 @@
 """A standby: `spec.restoreFrom.promote` and `status.restore.standby` of a MessagingCluster."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -5,8 +5,6 @@ manual, a command, a printer column, an alert or a health check. The mark doesn'
 must keep working whether or not it is listed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Status of the broker disks of a MessagingCluster."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """The request to delete stray folders, which is an annotation of a MessagingCluster, and its record in the status."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Tenants of a MessagingCluster: namespaces, each with the prefixes of its names in Kafka."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Tokens: the OIDC issuer that a listener trusts, and what a User's status says about its tokens."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from pydantic import Field

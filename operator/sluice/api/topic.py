@@ -1,7 +1,5 @@
 """Topic: one Kafka topic, its partitions and configuration."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

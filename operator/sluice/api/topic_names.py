@@ -1,7 +1,5 @@
 """The names that Kafka allows for topics, and those that are reserved."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from pydantic import Field

@@ -4,8 +4,6 @@ The models call `normalize_settings` when they read a Topic. So everything that 
 ``topic_settings.json`` is generated from Kafka's jars by ``hack/topic_settings.py``.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

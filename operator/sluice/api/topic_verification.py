@@ -1,7 +1,5 @@
 """The status of a full scan over a topic's records. It has offsets, and never keys or values."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

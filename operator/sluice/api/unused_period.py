@@ -1,7 +1,5 @@
 """The evidence that no client uses a previous login or an open listener."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import Field

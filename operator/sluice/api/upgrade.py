@@ -1,7 +1,5 @@
 """Upgrades of a MessagingCluster's nodes to another version, image or configuration: strategy and status."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from pydantic import Field

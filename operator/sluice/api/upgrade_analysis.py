@@ -1,7 +1,5 @@
 """By what upgraded nodes are judged while they are watched, and when they have failed."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """User: a principal, its credentials, what it may do, and how much."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Removes records from a chunk's batches if their key was erased, or if they are after the chunk's end offset."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The errors of reading and writing an archive. Each message states the cause and the solution."""
 
-from __future__ import annotations
-
 
 class ArchiveError(Exception):
     """The archive can't be read or written."""

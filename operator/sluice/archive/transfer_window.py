@@ -4,8 +4,6 @@ Concurrent transfers share the network, so none of them finishes until nearly al
 a smaller window lets commits continue at their usual interval, and little work is lost in a restart.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

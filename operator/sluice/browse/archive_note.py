@@ -1,7 +1,5 @@
 """The note that an Archive may have the records which a search or a tail no longer finds in Kafka."""
 
-from __future__ import annotations
-
 from sluice.api.base import API_VERSION
 from sluice.api.body import labels_of
 from sluice.api.objects import InvalidSpecError, clusters_of, parse

@@ -1,7 +1,5 @@
 """The pods to which a port-forward may lead: a MessagingCluster's brokers, or the pods of a bootstrap Service."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Connections to brokers inside Kubernetes, each by a port-forward to the broker's pod."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Parses librdkafka's configuration in JSON, from a User's Secret or from the file that ``--config`` specifies."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from typing import Any, Final

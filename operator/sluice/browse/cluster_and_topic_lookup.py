@@ -1,7 +1,5 @@
 """Finds the cluster and the topic for a name that the user has typed, or for a namespace if there is no name."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from contextlib import suppress

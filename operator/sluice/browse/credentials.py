@@ -1,7 +1,5 @@
 """A User's credentials, which are read with the person's own permissions, and the session that uses them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager

@@ -1,7 +1,5 @@
 """The ConsumerGroups whose dead letters are in a topic, so that a search can suggest a Redrive."""
 
-from __future__ import annotations
-
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ConsumerGroup, InvalidSpecError, clusters_of, parse
 from sluice.browse.cluster_and_topic_lookup import TopicPlace

@@ -1,7 +1,5 @@
 """Credentials for an external cluster that no User provides: those in a Secret that the person has named, or none."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

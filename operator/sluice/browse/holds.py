@@ -1,7 +1,5 @@
 """Reading the RetentionHolds of clusters, as far as permissions allow."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import TYPE_CHECKING, NamedTuple
 

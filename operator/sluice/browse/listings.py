@@ -6,8 +6,6 @@ Without a session, or if Kafka doesn't answer, a result has the objects alone, a
 None if a file has the credentials.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime

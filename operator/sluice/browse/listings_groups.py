@@ -1,7 +1,5 @@
 """Reads members, offsets and lag of many groups in a few requests."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace

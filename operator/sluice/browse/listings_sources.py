@@ -1,7 +1,5 @@
 """The two sources of a listing, Kubernetes and Kafka, and the notes on what each has left out."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace

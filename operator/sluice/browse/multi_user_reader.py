@@ -1,7 +1,5 @@
 """Queries Kafka with the credentials of as many Users as a view needs, and notes what their ACLs leave out."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any

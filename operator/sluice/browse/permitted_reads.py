@@ -1,7 +1,5 @@
 """Reads a Kubernetes object, and raises the caller's own error if the user doesn't have the permission."""
 
-from __future__ import annotations
-
 from sluice.api.body import Body
 from sluice.api.objects import Key
 from sluice.browse.session import BrowseError

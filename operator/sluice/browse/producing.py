@@ -1,7 +1,5 @@
 """Write records to a topic: idempotent, in the order of each partition, and acknowledged by all replicas in sync."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

@@ -1,7 +1,5 @@
 """Finds the offsets for ``--from`` and ``--to``, by the rules of a replay's plan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime

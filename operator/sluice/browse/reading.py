@@ -1,7 +1,5 @@
 """Reads committed records, without transaction markers and aborted records, for search, tail and the dashboard."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque

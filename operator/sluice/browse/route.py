@@ -1,7 +1,5 @@
 """Chooses how to reach a cluster's brokers: directly if possible, otherwise through a port-forward."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Samples a topic's last records, to find out the format of its keys and the partitions that they are in."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from contextlib import aclosing

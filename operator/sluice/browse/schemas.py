@@ -1,7 +1,5 @@
 """The schemas by which a topic's records are decoded and encoded."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import replace

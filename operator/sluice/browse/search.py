@@ -1,7 +1,5 @@
 """Searches a range of a topic for the records that a replay with the same selection would copy."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Iterator, Sequence
 from contextlib import aclosing, contextmanager

@@ -1,7 +1,5 @@
 """Decides which records match a search, with the same matching code as a replay's workers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import repeat

@@ -1,7 +1,5 @@
 """Samples a topic before a search to interpret the keys that the user typed, and after it to explain the result."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """A command's connection to one Kafka cluster with the credentials of one User, and the errors of browsing."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Reads the one record at a position, or finds out why there is none."""
 
-from __future__ import annotations
-
 from sluice.browse.reading import BatchesRead, build_record, read_at_offset
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kafka.record_errors import CorruptBatchError

@@ -1,7 +1,5 @@
 """The first or last records of a range, and those that follow it."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import time

@@ -3,8 +3,6 @@
 The results of the lookups are checked against a few record batches.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """Reads the groups, ReplayJobs, ledger entries and snapshots that a timeline marks, as far as permissions allow."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Awaitable

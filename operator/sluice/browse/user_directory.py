@@ -1,7 +1,5 @@
 """The Users of one namespace and cluster at one time, and which of them the person can use."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

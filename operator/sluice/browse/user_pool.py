@@ -3,8 +3,6 @@
 Each session is opened when it is first needed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from contextlib import AsyncExitStack, suppress

@@ -1,7 +1,5 @@
 """Sessions with the credentials in a Secret that the person may read."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import aclosing, asynccontextmanager
 from typing import NamedTuple

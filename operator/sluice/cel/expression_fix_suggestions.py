@@ -4,8 +4,6 @@ A guess is a `TextEdit`, and doesn't have to be right: `schema_check` checks the
 suggests it if it passes.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from base64 import b64decode

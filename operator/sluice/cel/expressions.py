@@ -9,8 +9,6 @@ For example::
 A caller only has to supply the variables in ``names``, so a worker decodes only what the expression uses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final

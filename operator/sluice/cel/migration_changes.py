@@ -9,8 +9,6 @@ of the target as set to its default, and warns of the division if ``price`` can 
 which paths of the source are read. `_Tracer.write` then compares the result with the target's types.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final

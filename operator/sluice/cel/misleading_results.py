@@ -4,8 +4,6 @@ For example, ``int(value.price * 100)`` is 1998 for a price of 19.99, because do
 intended, so it only leads to a warning.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from typing import Final

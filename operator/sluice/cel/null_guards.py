@@ -4,8 +4,6 @@
 and ``in`` never fail. The expression then treats null like a real value, so it only leads to a warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 

@@ -22,8 +22,6 @@ To add a function, for example ``reverse`` for strings:
 expression selects, and a running replay must not switch rules halfway.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 import re

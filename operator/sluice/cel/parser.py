@@ -29,8 +29,6 @@ Three rules of evaluation are easy to miss:
 - Some mistakes don't stop the parsing, and only fail when they are evaluated (`CelParser.mistakes`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any, Final

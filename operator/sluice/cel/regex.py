@@ -1,7 +1,5 @@
 """Users' regular expressions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 

@@ -12,8 +12,6 @@ For example, ``value.status != 'SHIPED'`` is rejected because the enum has no su
 false. The message suggests ``value.status != 'SHIPPED'``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple

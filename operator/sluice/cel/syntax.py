@@ -1,7 +1,5 @@
 """The syntax tree of a CEL expression, for checks that are made before any record is read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Literal, NamedTuple
 

@@ -10,8 +10,6 @@ result would be a double. ``int()`` removes the mark, as does every function tha
 ``int(value.cents / 100)`` is how a user confirms the rounding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

@@ -19,8 +19,6 @@ cause further findings. A finding without a fixed result is a *doubt*, and only 
 ``tests/unit/cel/test_type_check_drawn.py`` checks the findings against the evaluator, with random schemas.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime

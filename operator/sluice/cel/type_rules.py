@@ -6,8 +6,6 @@ whether a string can be added to an int, `_apply_to_samples` evaluates ``"a" + 1
 Each ``may_…`` function returns False only if the operation can't work for any values of the given types.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import cache

@@ -1,7 +1,5 @@
 """Implementation of ``sluice check``: it reads manifests, and prints the findings with file and line."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

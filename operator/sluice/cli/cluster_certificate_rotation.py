@@ -1,7 +1,5 @@
 """Asks for new certificates or CAs of a cluster by annotations, and waits for the cluster's status."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """``sluice rebalance``: requests one rebalance by annotating the cluster with a new token, or shows a preview."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import typer

@@ -1,7 +1,5 @@
 """The request for a rebalance's preview. The operator plans it, so the user needs no access to the brokers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

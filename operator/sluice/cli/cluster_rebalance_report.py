@@ -1,7 +1,5 @@
 """The output of ``sluice rebalance --dry-run``: each broker's load before and after, and the moves that it takes."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """``sluice upgrade``: annotates a cluster with a request, which the operator carries out once."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

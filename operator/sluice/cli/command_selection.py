@@ -1,7 +1,5 @@
 """Reduces the tree of commands to the one that is called, because typer builds the parser of every command in it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from copy import copy
 

@@ -3,8 +3,6 @@
 Everything here can be had with kubectl alone; these show it better. Each command imports its code when it runs.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated

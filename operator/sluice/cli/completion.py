@@ -4,8 +4,6 @@ Names are found by a parameter's metavar or flag, so a new command needs no code
 which answers before Python has imported a client of Kubernetes.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The command ``completion``: scripts that make shells ask ``kubectl_complete-sluice``."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """The commands that containers run, which start the operator and the workers, and the ``version`` command."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Creates, follows and approves Erasures. The key goes into a Secret, and is never printed."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import secrets

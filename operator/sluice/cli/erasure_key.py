@@ -1,7 +1,5 @@
 """The key of ``kubectl sluice topic erase``, as people give it: by a flag, in a file, or at a prompt."""
 
-from __future__ import annotations
-
 import base64
 import codecs
 import os

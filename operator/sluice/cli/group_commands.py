@@ -1,7 +1,5 @@
 """The commands ``group rewind``, ``group redrive`` and ``group dismiss``."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

@@ -1,7 +1,5 @@
 """``group dismiss``: show which waiting dead letters would be given up, ask, and give up exactly those."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

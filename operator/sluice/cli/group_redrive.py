@@ -1,7 +1,5 @@
 """``group redrive``: derives the flags of ``replay create``, makes a dry run, and then follows the Redrive."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from functools import partial

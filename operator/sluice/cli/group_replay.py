@@ -3,8 +3,6 @@
 A dry run comes first, so that a refusal leaves no ReplayJob that somebody has to delete.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 from typing import Any

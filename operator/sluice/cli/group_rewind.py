@@ -1,7 +1,5 @@
 """``group rewind``: derives the flags of ``replay create``, makes a dry run, and then follows the Rewind."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import typer

@@ -4,8 +4,6 @@ That request is an annotation, so ``-w`` asks Kafka instead, with a User's crede
 object, and a person who may not annotate it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

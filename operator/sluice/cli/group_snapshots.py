@@ -1,7 +1,5 @@
 """``kubectl sluice group snapshot`` and ``snapshots``. They use the ConsumerGroup, and need no access to Kafka."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The closing paragraphs of the command groups' help, which explain tasks that need a manifest, not a command."""
 
-from __future__ import annotations
-
 from typing import Final
 
 TOPIC_JOBS: Final = """\b

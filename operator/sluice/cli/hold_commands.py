@@ -1,7 +1,5 @@
 """The commands ``hold create`` and ``hold list``."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

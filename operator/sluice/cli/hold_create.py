@@ -1,7 +1,5 @@
 """``kubectl sluice hold create``: builds a RetentionHold from flags, and waits until it is in force."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, Final

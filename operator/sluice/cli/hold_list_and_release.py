@@ -1,7 +1,5 @@
 """``kubectl sluice hold list``, and ``hold release``, which first shows what the end of a hold would delete."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import typer

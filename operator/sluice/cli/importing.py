@@ -1,7 +1,5 @@
 """Implementation of ``sluice import``. The operator takes the inventory, so a kubeconfig is enough."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Inventory of a Kafka cluster, through the operator: the caller needs a kubeconfig, but no access to the brokers."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import gzip

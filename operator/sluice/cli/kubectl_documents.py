@@ -1,7 +1,5 @@
 """Split a file into documents and objects as kubectl does: its encoding, JSON or YAML, separators, and Lists."""
 
-from __future__ import annotations
-
 import codecs
 import json
 import math

@@ -1,7 +1,5 @@
 """The values that kubectl gives to YAML's scalars. It follows YAML 1.1 in part, and converts the result to JSON."""
 
-from __future__ import annotations
-
 import math
 import re
 import struct

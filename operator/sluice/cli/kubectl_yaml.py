@@ -4,8 +4,6 @@ kubectl's parser is a port of libyaml, so libyaml's events are used here. PyYAML
 accept, and its loaders treat merges, anchors and keys differently.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The CLI's access to the Kubernetes API: with kubectl's kubeconfig, under a field manager of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

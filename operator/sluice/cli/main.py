@@ -4,8 +4,6 @@ Each command imports what it needs when it runs. Otherwise ``--help`` would load
 keep the operator's libraries in its memory.
 """
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

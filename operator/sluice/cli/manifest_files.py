@@ -1,7 +1,5 @@
 """Reads the user's manifests, in YAML or JSON, from a file, a directory or standard input."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

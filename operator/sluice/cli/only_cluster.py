@@ -1,7 +1,5 @@
 """Chooses the cluster for a command without a cluster argument, if the namespace contains or uses only one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Final
 

@@ -1,7 +1,5 @@
 """Help that lists a command's flags under several headings. Typer itself does that only if it prints with rich."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from sluice.cli.usage_errors_and_suggestions import KubectlCommand

@@ -1,7 +1,5 @@
 """A plan's description in the terminal, and the steps that all ``approve`` commands share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime

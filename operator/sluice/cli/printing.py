@@ -1,7 +1,5 @@
 """The commands' output: JSON, YAML, tables, lines of text, and notes on standard error."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The progress bar of all commands."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

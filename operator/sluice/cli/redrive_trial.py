@@ -1,7 +1,5 @@
 """The request and the dry run of a group's Redrive, for ``group redrive`` and the dashboard. Nothing here prints."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The reference page of the commands, made from the same declarations as their help."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Iterator

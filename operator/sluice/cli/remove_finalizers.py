@@ -1,7 +1,5 @@
 """``sluice let-go``: removes Sluice's finalizers from the objects of namespaces that no operator watches any more."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """``sluice restore approve``: the approval of a cluster's restore from its archive, or of a standby's promotion."""
 
-from __future__ import annotations
-
 import typer
 
 from sluice.api.objects import Cluster

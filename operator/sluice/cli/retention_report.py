@@ -1,7 +1,5 @@
 """The reports of ``sluice retention``: the operator reads Kafka, so that a kubeconfig is enough."""
 
-from __future__ import annotations
-
 import csv
 import io
 from collections.abc import Sequence

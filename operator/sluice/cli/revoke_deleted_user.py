@@ -3,8 +3,6 @@
 The request ends the grace period, and the deletion that follows removes the User's access.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from typing import Final

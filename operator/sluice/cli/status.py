@@ -1,7 +1,5 @@
 """``sluice status``: prints each cluster, every object with its problems, and the groups' lag. It only reads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Finds out which of the files that ``import`` couldn't use have to do with Strimzi's objects."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterator

@@ -1,7 +1,5 @@
 """Provides the OAuth tokens that a file with librdkafka's configuration asks for."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager

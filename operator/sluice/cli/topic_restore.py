@@ -3,8 +3,6 @@
 It takes no more than the user's own permission to create Topics in the namespace that the topic belonged to.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterable, Sequence

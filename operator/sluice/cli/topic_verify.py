@@ -1,7 +1,5 @@
 """``kubectl sluice topic verify``: requests a full scan by an annotation, follows it in the status, and prints it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

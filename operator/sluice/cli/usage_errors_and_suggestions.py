@@ -1,7 +1,5 @@
 """kubectl's flags and names of objects as people type them, and how a command ends when they don't fit."""
 
-from __future__ import annotations
-
 import inspect
 import os
 import re
@@ -341,7 +339,7 @@ _TYPED_KUBECONFIG: Final[ContextVar[str | None]] = ContextVar("kubeconfig", defa
 
 def with_kubeconfig(command: Callable[..., None]) -> Callable[..., None]:
     """Add the flag ``--kubeconfig`` to a command; it sets KUBECONFIG for this process."""
-    signature = inspect.signature(command)  # typer evaluates the annotations, and only those of the selected command
+    signature = inspect.signature(command)
 
     @wraps(command)
     def run(*, kubeconfig: str | None = None, **values: Any) -> None:

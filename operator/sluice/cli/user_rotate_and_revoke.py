@@ -1,7 +1,5 @@
 """Asks for a rotation or a revocation by an annotation, and waits until the User's status says that it is done."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from datetime import UTC, datetime

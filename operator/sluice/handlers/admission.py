@@ -4,8 +4,6 @@ Handlers are ``async`` even if they await nothing: kopf runs other functions in 
 in the event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, MutableMapping
 from dataclasses import asdict, dataclass

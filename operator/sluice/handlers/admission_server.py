@@ -4,8 +4,6 @@ Each create or update waits for the answer. kopf would remember the object, diff
 takes longer than the validation.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import logging

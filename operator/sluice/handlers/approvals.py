@@ -1,7 +1,5 @@
 """The kopf handlers that record who asked for a replay or an erasure, who approved it, and who controls a replay."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, MutableMapping
 from datetime import UTC, datetime
 from typing import Any

@@ -4,8 +4,6 @@ Only a ReplayJob with an expression waits for this. Schemas are compiled in a th
 their Topics' reconciler fills. A registry gets one request for a subject whose versions are known.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Admission of RetentionHolds: checks the permissions to create and to release a hold, and records who did."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, MutableMapping
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Passes kopf's events to the index and the queue, and checks objects for admission."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The kopf handlers that all kinds share, which pass watch events to the index and queue, and validate objects."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any, assert_never
 

@@ -4,8 +4,6 @@ kopf would keep a memory of each object, look for what has changed and for a pat
 twenty arguments for each event. Sluice's handlers take the event and ``memo``, and only pass it on.
 """
 
-from __future__ import annotations
-
 import logging
 from typing import Any
 

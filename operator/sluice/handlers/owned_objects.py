@@ -1,7 +1,5 @@
 """The kopf handlers of owned objects: their events lead to a reconciliation of the owner."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import kopf

@@ -1,7 +1,5 @@
 """The process of ``sluice operator``, which runs kopf on uvloop with Sluice's handlers, logging and exit codes."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys

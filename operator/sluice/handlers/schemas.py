@@ -1,7 +1,5 @@
 """Admission of a Topic's schema. The check runs in a thread, and asks no registry."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from datetime import UTC, datetime

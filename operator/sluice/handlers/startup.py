@@ -1,7 +1,5 @@
 """Login, startup and cleanup: all parts of the operator are created and wired together here."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

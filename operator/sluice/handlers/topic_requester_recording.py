@@ -1,7 +1,5 @@
 """The kopf handlers that record who restores a topic, and who confirms a shorter retention."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, MutableMapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The kopf handlers that record who rotates keys or handles a node, and check the permissions of a User's author."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, MutableMapping, Sequence
 from typing import Any

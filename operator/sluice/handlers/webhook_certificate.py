@@ -4,8 +4,6 @@ The certificate is its own CA. When it is renewed, the previous one stays in the
 place before any replica serves the new one, so that no call fails in between.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import datetime

@@ -4,8 +4,6 @@ A fact may be written twice: after a crash, the next operator can't know whether
 under the same id. Readers take the first entry of each id.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """The kinds of entries in the audit log, and their JSON encoding."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ Snapshots aren't in the ledger, since every replay reads the whole ledger. A sna
 stored in part.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """One of Sluice's own topics in a cluster: created on demand, appended to, and read from its start."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

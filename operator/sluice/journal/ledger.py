@@ -23,8 +23,6 @@ the top level of an entry, but reject them inside the plan. That is why `LedgerE
 the plan, and why every new field has to be optional when it is read.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncGenerator, Callable, Collection, Mapping, Sequence

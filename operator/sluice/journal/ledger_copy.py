@@ -3,8 +3,6 @@
 Every use begins with `LedgerCopy.catch_up`, so the copy is as current as a read of the whole topic would be.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys

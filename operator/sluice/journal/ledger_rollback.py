@@ -1,7 +1,5 @@
 """Stores the entries of Redrives and dismissals so that release 0.5.0 doesn't misread them after a rollback."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from sluice.api.replay_plan import ReplayPlan

@@ -1,7 +1,5 @@
 """Reads a standby's offset map to translate the primary's offsets. `plan.standby.offset_map` describes its format."""
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_right, insort
 from collections import defaultdict

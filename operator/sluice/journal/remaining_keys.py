@@ -1,7 +1,5 @@
 """Stores the erased keys with which a standby has opened, beside the record of its restore."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The operator's access to a replay's positions: it commits them before workers start, and reads them as progress."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping

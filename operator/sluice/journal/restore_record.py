@@ -3,8 +3,6 @@
 So it lasts exactly as long as the restored records do, whatever becomes of Kubernetes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable, Mapping

@@ -3,8 +3,6 @@
 A copy and a Rewind never share a key, so both are stored in one topic, each in its own format.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping

@@ -5,8 +5,6 @@ whole request or nothing, and only while the group has no members. The mark is d
 move.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final

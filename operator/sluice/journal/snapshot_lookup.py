@@ -1,7 +1,5 @@
 """Looks up the snapshots that a ReplayJob refers to, in the ledger and in the topic of snapshots."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Stores a standby's record in the topic that contains the record of a restore, which replaces it in the end."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 from typing import Final

@@ -3,8 +3,6 @@
 Kafka's settings don't show that Sluice deletes a topic's consumed records, and a Topic's status goes with its object.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from pydantic import ValidationError

@@ -4,8 +4,6 @@
 requests (``broker_image/supervisor/fencing.go``, which also explains why this doesn't use UnregisterBroker).
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Asks every broker which dynamic settings it uses."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """One connection attempt that all callers share, also when the cluster doesn't answer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final

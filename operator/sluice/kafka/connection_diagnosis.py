@@ -1,7 +1,5 @@
 """The reason that a cluster can't be connected to. The client library only says "timed out"."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from typing import Final

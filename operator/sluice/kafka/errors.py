@@ -1,7 +1,5 @@
 """Kafka's errors in two kinds: transient errors, which are retried, and refusals, which need a person."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Checks that a Kafka cluster supports what a feature needs, before anything is changed for that feature."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterable
 from typing import Final

@@ -1,7 +1,5 @@
 """Asks one Kafka node for its log levels, directly, since brokers forward no such request to controllers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 from ssl import SSLContext

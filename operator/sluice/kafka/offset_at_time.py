@@ -3,8 +3,6 @@
 The rule is in `sluice.plan.records.offset_at_time`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, Protocol
 

@@ -1,7 +1,5 @@
 """Reads where the partitions of many topics begin and end, each topic with its own error."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 

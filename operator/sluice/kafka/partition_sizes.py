@@ -1,7 +1,5 @@
 """The sizes of partitions on their leaders' disks."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 

@@ -3,8 +3,6 @@
 Apart from the settings: replay workers have these too, and start faster without a library for certificates.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cryptography import x509

@@ -1,7 +1,5 @@
 """The probe's requests: create its topic with assigned replicas, write and read a record, and commit an offset."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from typing import Final

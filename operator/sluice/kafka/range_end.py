@@ -1,7 +1,5 @@
 """Reads the records behind the offset that Kafka finds for a range's end time, to check that the range ends there."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reads everything in a Kafka cluster that Sluice's objects can declare, such as topics, quotas and groups."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Mapping
 from typing import Final
 

@@ -3,8 +3,6 @@
 It knows the requests that change nothing, and refuses all others: a new kind of request is refused until it is listed.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from kafka.protocol.metadata import CoordinatorType, MetadataRequest

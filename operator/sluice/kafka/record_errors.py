@@ -1,7 +1,5 @@
 """Errors of `sluice.kafka.wire` and `sluice.kafka.records`."""
 
-from __future__ import annotations
-
 from sluice.kafka.errors import code_name
 
 

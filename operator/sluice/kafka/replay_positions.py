@@ -1,7 +1,5 @@
 """A replay's position in a partition, and the transactions that commit positions with the records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final

@@ -4,8 +4,6 @@ A broker handles one request of a connection at a time, and answers a change onc
 So changes that are sent one by one take a moment each, however many callers wait.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 

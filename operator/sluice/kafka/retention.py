@@ -1,7 +1,5 @@
 """Reads how long a Kafka cluster keeps records: the brokers' delays in deleting them, and each topic's retention."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import reduce
 from typing import Final

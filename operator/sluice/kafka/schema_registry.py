@@ -3,8 +3,6 @@
 Registries rewrite texts, so the client never compares two: it asks the registry which version has a text.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Pace the requests to one schema registry, and wait when it answers with status 429."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Final
 

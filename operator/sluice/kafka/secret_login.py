@@ -1,7 +1,5 @@
 """The certificate or password in a Secret, as the login at an external cluster."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Mapping

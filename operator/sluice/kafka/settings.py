@@ -1,7 +1,5 @@
 """Connection settings of a Kafka cluster: addresses, trust and credentials, for each client library."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import re

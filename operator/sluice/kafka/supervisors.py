@@ -3,8 +3,6 @@
 Kafka has no request for either. broker_image/README.md describes the other end.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any, Final, Protocol

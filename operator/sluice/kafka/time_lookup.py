@@ -9,8 +9,6 @@ latest timestamp either, and the partition's last batch has to be read instead. 
 segments, so a record in them stays hidden if the last batch is empty or older than the time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, NamedTuple
 

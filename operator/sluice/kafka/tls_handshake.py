@@ -1,7 +1,5 @@
 """A TLS handshake with a listener, which shows its certificate and whether it trusts a client's CA."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 import struct

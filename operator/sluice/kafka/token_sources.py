@@ -1,7 +1,5 @@
 """Sources of tokens: an OAuth server, and AWS's signer for MSK. Workers use neither: the operator hands them tokens."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

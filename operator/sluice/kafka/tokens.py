@@ -4,8 +4,6 @@ A client shows its token without ``await``, and again on each connection before 
 So tokens are fetched ahead.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

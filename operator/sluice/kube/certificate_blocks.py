@@ -1,7 +1,5 @@
 """Finds the certificates in a PEM text without parsing them, for which ``cryptography`` would have to be imported."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

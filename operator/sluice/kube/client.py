@@ -3,8 +3,6 @@
 It uses only the configuration and HTTP layer of ``kubernetes.aio``, and builds no models, which saves memory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Whether applying an object would change anything, decided without a write."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

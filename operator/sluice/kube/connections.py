@@ -3,8 +3,6 @@
 Connections are kept open between bursts of requests, and new connections are opened one after the other.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Errors of the Kubernetes API, classified by the way that callers have to handle them."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any, Final

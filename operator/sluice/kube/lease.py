@@ -5,8 +5,6 @@ own clock, so that clocks needn't agree; a leader stops acting when its last ren
 duration, which leaves time between the old leader's last effect and the new one's first.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Checks whether the operator can manage a watched namespace: it may be gone, and the operator's Role with it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

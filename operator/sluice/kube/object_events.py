@@ -1,7 +1,5 @@
 """Reads one object's Events, because only there does Kubernetes report why it rejects a pod or can't mount a volume."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from typing import Any

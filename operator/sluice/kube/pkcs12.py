@@ -1,7 +1,5 @@
 """PKCS #12 keystores with a client's certificate and key, for Java clients."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cryptography import x509

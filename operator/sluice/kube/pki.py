@@ -1,7 +1,5 @@
 """Creates and reads a cluster's private keys and X.509 certificates. Keys are random, so this isn't in `plan`."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable
 from contextlib import suppress

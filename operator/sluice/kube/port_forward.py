@@ -1,7 +1,5 @@
 """A connection to a pod's port through the API server, as a socket that only this process has."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from contextlib import AsyncExitStack, suppress

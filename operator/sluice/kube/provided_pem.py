@@ -1,7 +1,5 @@
 """Parses the PEM keys and certificates that users provide. No message contains any part of a key."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import ssl

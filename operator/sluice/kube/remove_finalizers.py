@@ -5,8 +5,6 @@ ever for an operator that no longer exists. Nothing in Kafka is touched; an oper
 finalizers back.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -1,7 +1,5 @@
 """The Secrets of workers that read an archive: a replay's has a grant, and a restore's the root key."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Mapping
 from typing import Any, Final

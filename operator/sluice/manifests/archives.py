@@ -1,7 +1,5 @@
 """The Secrets and commands of an Archive's pods: its writer, and its maintenance."""
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from typing import Any, Final

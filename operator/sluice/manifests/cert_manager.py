@@ -1,7 +1,5 @@
 """Certificates of cert-manager, and the Secrets that it fills."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

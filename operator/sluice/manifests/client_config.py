@@ -1,7 +1,5 @@
 """Client configuration: the Secret of a User, with settings for Java and for librdkafka."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """The Job of ``kubectl sluice client``: a pod that waits, with Kafka's scripts and a User's Secret."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

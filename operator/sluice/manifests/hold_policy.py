@@ -4,8 +4,6 @@ The policy names them itself, and takes no parameters: once a binding with a Con
 an API server sees no change of any such ConfigMap until it restarts (kubernetes/kubernetes#130887).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any, Final

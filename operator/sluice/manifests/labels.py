@@ -1,7 +1,5 @@
 """Labels and annotations of everything that Sluice makes; the only place that builds them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

@@ -4,8 +4,6 @@ A ConfigMap for each such broker, written before anything is moved; ``placements
 A large record is compressed, since a ConfigMap holds only 1 MiB.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import zlib

@@ -1,7 +1,5 @@
 """Helpers that all builders of objects share: ``metadata``, ConfigMaps, Secrets and their base64 encoding."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Names of everything that Sluice makes; the only place that builds them."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The description of one Kafka node, from which its names, labels and Kubernetes objects are derived."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from sluice.api.cluster import NodePool, Role

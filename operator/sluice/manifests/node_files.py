@@ -1,7 +1,5 @@
 """ConfigMaps and Secrets that a node mounts. Each revision has its own, so a crashed node returns unchanged."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final, Protocol
 

@@ -1,7 +1,5 @@
 """Protection of a cluster's nodes: a disruption budget for evictions, and network policies for connections."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from typing import Any, Final, NamedTuple

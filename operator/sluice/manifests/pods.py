@@ -1,7 +1,5 @@
 """Applies a user's pod template to any of Sluice's pods, and lists the objects that the pod then depends on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final

@@ -3,8 +3,6 @@
 So a node can be rolled back no matter when the operator dies, and a crashed node returns with its current revision.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Collection, Mapping

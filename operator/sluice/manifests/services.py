@@ -1,7 +1,5 @@
 """A cluster's Services, which give its nodes DNS names, and expose its listeners inside and outside Kubernetes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """StatefulSet of one Kafka node. Its pod template is all that a restart applies; a hash over it is the revision."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

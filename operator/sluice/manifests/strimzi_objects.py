@@ -1,7 +1,5 @@
 """Recognizes the Kubernetes objects of Strimzi, which Sluice never changes, adopts or deletes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

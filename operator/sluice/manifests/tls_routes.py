@@ -1,7 +1,5 @@
 """TLSRoutes of a cluster: a Gateway leads clients by host name to the bootstrap Service and to that of each broker."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 

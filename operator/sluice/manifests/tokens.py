@@ -1,7 +1,5 @@
 """Tokens in manifests: the ConfigMap with issuers' public keys, and the settings of clients."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Kubernetes objects of running workers: plan, credentials, and the Job whose pods move the records."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 A series of the library's gauges has a lock and takes about a kilobyte, and a scrape builds several objects for it.
 """
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Kubernetes Events (events.k8s.io/v1) about Sluice's objects: deduplicated and limited in rate."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging

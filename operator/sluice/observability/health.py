@@ -1,7 +1,5 @@
 """The HTTP server for Kubernetes' probes and for Prometheus: ``/healthz``, ``/readyz`` and ``/metrics``."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress

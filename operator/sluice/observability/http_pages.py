@@ -1,7 +1,5 @@
 """Fetches metrics pages and the responses of Prometheus over HTTP."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

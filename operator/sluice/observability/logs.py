@@ -1,7 +1,5 @@
 """Structured logging, with one JSON object on each line that also identifies the current reconciliation."""
 
-from __future__ import annotations
-
 import contextvars
 import json
 import logging

@@ -1,7 +1,5 @@
 """Metrics: what is counted and measured, and the removal of series whose object is gone."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 from typing import Final

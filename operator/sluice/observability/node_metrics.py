@@ -3,8 +3,6 @@
 The operator reads them itself, so that upgrades are judged in clusters without a Prometheus, too.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator

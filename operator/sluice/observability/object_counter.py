@@ -3,8 +3,6 @@
 The series of a deleted object are removed, but only after a delay that lets an alert fire.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Queries to Prometheus, or to a server with its HTTP API."""
 
-from __future__ import annotations
-
 import ssl
 from typing import Any, Final, Self
 

@@ -1,7 +1,5 @@
 """Reference page of the operator's metrics, made from the registry that it serves them from."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Sending spans by OTLP over HTTP, from a thread with a bounded queue. Only this module imports OpenTelemetry."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import ssl

@@ -4,8 +4,6 @@ A span is sent whole when its work is over, and its parent is a replay's root. S
 spans, and leaves no other span without a parent.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 from collections.abc import Mapping, Sequence

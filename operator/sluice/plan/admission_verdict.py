@@ -1,7 +1,5 @@
 """The result of an admission rule, which the rules of all subjects return."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -1,7 +1,5 @@
 """The protocol and the state of a group: the part of `sluice.plan.kafka_types` that a lag report needs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -3,8 +3,6 @@
 Workers and some commands need only a few of these classes, and import them from their own modules to start sooner.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ Such a request is about the situation in which it was made. Kubernetes can't tak
 waited without a limit would be carried out when its obstacle goes, long after its author has changed their mind.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Maintenance windows: whether one is open, when the next one opens, and whether somebody said not to wait for it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

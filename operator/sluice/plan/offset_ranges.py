@@ -1,7 +1,5 @@
 """Sets of offsets in one partition, stored as ranges, so that their size doesn't depend on the number of offsets."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping

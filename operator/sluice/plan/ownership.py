@@ -1,7 +1,5 @@
 """Decides which object owns a topic, group or user in Kafka, and which Kafka cluster an object's status describes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 from functools import cache

@@ -3,8 +3,6 @@
 Meshes and policies add containers to pods, in any place. So Sluice's container is found by its name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime, timedelta
 from typing import Final

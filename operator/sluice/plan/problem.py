@@ -1,7 +1,5 @@
 """A problem that a person has to solve."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from sluice.api.reasons import Reason

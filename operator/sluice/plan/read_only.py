@@ -1,7 +1,5 @@
 """Describes the changes that Sluice would make in a read-only cluster if it were allowed to write."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 

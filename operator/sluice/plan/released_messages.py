@@ -4,8 +4,6 @@ The phrases here are those of these releases, so they must never change. Callers
 field that stores the fact today is missing. `stored_warnings` does the same for the warnings of replays' plans.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final

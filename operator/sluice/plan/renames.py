@@ -5,8 +5,6 @@ old one. Argo CD prunes before it applies, so an object that it tracks has a gra
 the new object may still arrive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Final

@@ -5,8 +5,6 @@ minimum retention, follows it to the new id. An offset from before the restore n
 used.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

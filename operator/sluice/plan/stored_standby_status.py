@@ -1,7 +1,5 @@
 """Reads the standby's part of a cluster's status, for code that otherwise doesn't depend on restores."""
 
-from __future__ import annotations
-
 from sluice.api.objects import Cluster
 from sluice.api.standby import StandbyStatus
 

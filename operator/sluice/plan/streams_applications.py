@@ -3,8 +3,6 @@
 An application's id is also its group's id, and Streams names each internal topic ``<id>-<name>-<ending>``.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping

@@ -1,7 +1,5 @@
 """Numbers and names in sentences: ``1 broker serves``, ``2 brokers serve``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Formats times and durations for Kafka and for people, and recognizes numbers that are probably meant as times."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Final
 

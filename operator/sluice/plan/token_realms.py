@@ -1,7 +1,5 @@
 """Finds the listeners that accept tokens, and derives each one's audience and subject prefix (its *realm*)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.base import GROUP

@@ -1,7 +1,5 @@
 """Partitions, offsets and topic ids: the part of `sluice.plan.kafka_types` that a reader of records needs."""
 
-from __future__ import annotations
-
 import base64
 import uuid
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Avro schemas: validate, read, convert and write values, and compare versions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cached_property, lru_cache

@@ -1,7 +1,5 @@
 """Decide whether an Avro schema reads another one's bytes correctly without knowing which schema wrote them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.schema.avro_types import AvroType, parse_avro

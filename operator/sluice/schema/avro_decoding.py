@@ -3,8 +3,6 @@
 Nothing is validated here: the payloads are those that a plan has written.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from collections.abc import Callable

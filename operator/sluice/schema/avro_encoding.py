@@ -1,7 +1,5 @@
 """Encode values in Avro: the results of expressions, and the defaults of a schema."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from fractions import Fraction

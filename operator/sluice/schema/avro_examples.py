@@ -3,8 +3,6 @@
 The examples use Avro's JSON encoding, in which a union's value includes the name of its branch.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import Any, Final

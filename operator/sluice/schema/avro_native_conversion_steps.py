@@ -4,8 +4,6 @@ No library does this: in fastavro 1.14 a value that is nested a million times en
 promise billions of nulls fill the memory.
 """
 
-from __future__ import annotations
-
 import ctypes
 from array import array
 from collections.abc import Callable, Sequence

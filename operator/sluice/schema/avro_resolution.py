@@ -3,8 +3,6 @@
 One walk over both schemas yields the steps that convert values, and the differences that a check reports.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections import Counter
 from collections.abc import Callable, Mapping

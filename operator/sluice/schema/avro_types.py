@@ -1,7 +1,5 @@
 """Parse Avro schemas (https://avro.apache.org/docs/1.12.0/specification/) into types."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The types of the values that `avro_decoding` returns."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Run a library's compiler in a child process with limits: on some schemas it crashes, or can't be interrupted."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from os.path import isabs

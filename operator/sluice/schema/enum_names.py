@@ -1,7 +1,5 @@
 """Match the names of enums' values between two schemas, of any format."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterable
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The interface of all formats of schemas. A payload is a record's value without its framing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -7,8 +7,6 @@ follow. It stands in a header, or else in front of the payload. `kafka/records/s
 whole batches.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 from uuid import UUID

@@ -30,8 +30,6 @@ or the search, run ``tests/unit/schema/test_json_properties.py`` with a large ``
 proofs against the real validator, with random schemas and values.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

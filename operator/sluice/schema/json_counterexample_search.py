@@ -28,8 +28,6 @@ be a breaking change: an old record could have used that name for something else
 does, and lists the field in `ValueSearch.assumed`, so that the user gets a note.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Collection, Container, Hashable, Iterable, Iterator, Sequence

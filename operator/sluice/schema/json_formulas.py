@@ -40,8 +40,6 @@ to ``opaque``, which leads to the verdict "unknown". Never ignore a keyword that
 comparison would then call a breaking change compatible. `json_value_types` reads the same formulas.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator

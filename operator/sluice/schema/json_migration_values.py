@@ -1,7 +1,5 @@
 """Adapt JSON values in a migration: attach the schema's units to times, and convert results to the target's types."""
 
-from __future__ import annotations
-
 import math
 from datetime import datetime, time, timedelta
 from typing import Any

@@ -4,8 +4,6 @@ The library ``jsonschema_rs`` validates. Sluice's own code compares two schemas 
 and finds the types and units of fields (`json_value_types`, `json_schema_lookup`).
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable

@@ -8,8 +8,6 @@ A *place* is such a position, for example ``value.items[].price``. Start at `Jso
 all branches of ``anyOf``, ``oneOf`` and ``if``. That is safe because each result is validated afterwards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import cached_property

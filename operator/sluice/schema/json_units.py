@@ -5,8 +5,6 @@ Kafka Connect's converter writes a time as an integer, and records the unit only
 wrong by a factor of 1,000. Formulas ignore titles, so this module walks through both schemas separately.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -5,8 +5,6 @@ as ``not`` and ``minimum`` are ignored. The types may therefore allow more than 
 direction: the type check rejects an expression only for what the types rule out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

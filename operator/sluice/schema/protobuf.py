@@ -1,7 +1,5 @@
 """Compile a Protobuf schema with its imports, and validate, read and convert values."""
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Compare Protobuf messages by their fields' numbers: by the rules of the encoding, and by meaning."""
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Callable, Iterable

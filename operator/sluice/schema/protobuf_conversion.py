@@ -1,7 +1,5 @@
 """Converts Protobuf messages in a migration, matching fields by their numbers and enum values by their names."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 from google.protobuf.message import DecodeError

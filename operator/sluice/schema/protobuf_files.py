@@ -1,7 +1,5 @@
 """Compile Protobuf's files into descriptors, with protoc in a child process."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from functools import lru_cache

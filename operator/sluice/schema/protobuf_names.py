@@ -3,8 +3,6 @@
 All arguments are descriptors.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Any
 

@@ -4,8 +4,6 @@ Two neighbouring versions can be compatible while the new one misreads older rec
 and its number is given to another field in the next. So this check looks through all earlier versions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """The types of the values that `view_message` returns."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any, Final

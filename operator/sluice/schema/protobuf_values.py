@@ -1,7 +1,5 @@
 """Converts Protobuf messages to the values that CEL expressions work with, and back."""
 
-from __future__ import annotations
-
 import math
 import struct
 from collections.abc import Callable

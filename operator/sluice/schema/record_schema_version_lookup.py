@@ -1,7 +1,5 @@
 """Finds the schema version that a value was written with, from the value's frame. It never guesses an unknown id."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast

@@ -3,8 +3,6 @@
 The libraries are loaded when they are needed: most topics have no schema, and most replays look at no value.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 from base64 import b64decode, b64encode

@@ -1,7 +1,5 @@
 """Comments and documentation in the texts of schemas. They have no effect on the bytes of records."""
 
-from __future__ import annotations
-
 import json
 import re
 from functools import lru_cache

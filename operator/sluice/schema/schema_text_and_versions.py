@@ -1,7 +1,5 @@
 """A schema as text, with all that is needed to compile it, and the versions of a topic's schema."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

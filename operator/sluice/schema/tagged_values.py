@@ -3,8 +3,6 @@
 They are subclasses of the plain types, so whatever doesn't ask for the tag treats them as a number or a string.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

@@ -3,8 +3,6 @@
 A unit is spelled as Avro's logical types are: ``date``, ``time-millis``, ``timestamp-micros``, ``duration-nanos``.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, Self
 

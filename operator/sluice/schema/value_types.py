@@ -4,8 +4,6 @@ A type may allow more values than its schema does, but never fewer. Otherwise th
 that works.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace

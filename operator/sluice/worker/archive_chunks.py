@@ -3,8 +3,6 @@
 Adjacent chunks are loaded with one request.
 """
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_left
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The `BatchSource` that reads a replay's records from an archive, and continues in Kafka where the archive ends."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sys

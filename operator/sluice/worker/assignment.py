@@ -1,7 +1,5 @@
 """A worker's assignment: the frozen plan as the JSON file that the Kubernetes Job mounts."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable, Mapping, Sequence

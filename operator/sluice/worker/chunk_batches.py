@@ -1,7 +1,5 @@
 """Finds batches in an archive's chunk by their headers alone."""
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A smaller form of a restore's assignment, for one whose JSON doesn't fit into a ConfigMap."""
 
-from __future__ import annotations
-
 import json
 import zlib
 from base64 import b64decode, b64encode

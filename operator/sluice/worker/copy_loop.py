@@ -20,8 +20,6 @@ failed write, the positions in memory are ahead of what Kafka has.
 `worker.sink` defines what a session requires of the target, and `worker.kafka_sink` implements that for Kafka.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -1,7 +1,5 @@
 """Noticing that a worker's credentials were renewed: the kubelet changes the files under a running worker."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace

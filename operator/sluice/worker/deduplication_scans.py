@@ -1,7 +1,5 @@
 """Scans of partitions that read their records without copying them, as deduplication needs."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The keys that a worker has seen in its partitions and in the target. They are read once, and kept across sessions."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

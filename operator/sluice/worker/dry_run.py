@@ -4,8 +4,6 @@ The operator starts this as a short-lived process, since decompressing and filte
 It reads a `DryRunInput` as JSON, and writes a `DryRunResult`.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

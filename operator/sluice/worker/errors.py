@@ -1,7 +1,5 @@
 """Outcomes of a replay, and the errors that only workers raise."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import Final
 

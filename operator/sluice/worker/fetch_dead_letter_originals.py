@@ -1,7 +1,5 @@
 """Dead letters of share groups point to their original records. This reads the originals before selection."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

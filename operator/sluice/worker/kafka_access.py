@@ -1,7 +1,5 @@
 """Builds a worker's connection settings for a Kafka cluster, from its assignment and from mounted credentials."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from pathlib import Path
 

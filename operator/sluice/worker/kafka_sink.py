@@ -23,8 +23,6 @@ Comments here mention two protocols. With KIP-890 part 2 (Kafka 4), each transac
 the older protocol, all transactions of a session share one epoch.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -1,7 +1,5 @@
 """A Kafka cluster as a worker's `BatchSource`: Fetch requests to the leaders, which also compare leader epochs."""
 
-from __future__ import annotations
-
 import uuid
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Iterable, Sequence

@@ -1,7 +1,5 @@
 """The lifecycle that all worker processes share: retries, stopping on a signal, and the termination message."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

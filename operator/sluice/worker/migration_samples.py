@@ -1,7 +1,5 @@
 """A few records of a dry run before and after their migration, decoded."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The state of one source partition in a worker: its queue of batches, its counts and its position."""
 
-from __future__ import annotations
-
 import math
 import time
 from abc import ABC, abstractmethod

@@ -7,8 +7,6 @@ container's termination log, is JSON: ``{"result": "done", "records": …, "byte
 A worker that is stopped while it imports writes none.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging

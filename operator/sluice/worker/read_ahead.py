@@ -1,7 +1,5 @@
 """Reads batches from the source in advance, and queues the selected records by partition while the buffer has room."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """A worker's shard of a replay: builds its partitions from the assignment and the committed positions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Final
 

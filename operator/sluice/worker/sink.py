@@ -1,7 +1,5 @@
 """The interface through which a worker writes. A sink also stores the positions, and fences earlier workers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """The interface through which a worker reads: record batches in Kafka's format, as bytes, with their offsets."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 

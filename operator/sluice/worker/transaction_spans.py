@@ -1,7 +1,5 @@
 """A span for each of a worker's transactions, in the trace of its replay."""
 
-from __future__ import annotations
-
 import json
 import logging
 import time

@@ -1,7 +1,5 @@
 """An Archive on a real API server, Kafka with ACLs, SeaweedFS and Vault. Its Jobs' commands run as processes."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The catalog and `verify` on a real S3 server with locks."""
 
-from __future__ import annotations
-
 from harness.simulation.archive_builder import ArchiveBuilder, read_archived
 from sluice.archive.format.chain import commit_name
 from sluice.archive.store.interface import DAY_MS, BucketAddress, BucketLock, open_store

@@ -1,7 +1,5 @@
 """An erasure in a locked bucket, with a root key in Vault."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A short run of the benchmark's faults, with its own broker that can be frozen and is reached through a relay."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from bench.archive.faults import ArchiveFault, run_faults

@@ -1,7 +1,5 @@
 """Copies that the real rclone makes of an archive while it changes, and restores from them."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """The real ``sluice archive read`` and ``verify``, on SeaweedFS and with a root key in Vault."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """ReplayJobs that read an archive, with a real API server, Kafka, bucket and workers; the test is the kubelet."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A replay's worker as a process, with signed URLs of a real bucket and the live log of a real Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A restore from a real bucket into a real Kafka, by workers as processes, checked by librdkafka."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The behaviour that all root keys share: a key in a Secret, a key in Vault, and Vault's double."""
 
-from __future__ import annotations
-
 import secrets
 from urllib.error import HTTPError
 

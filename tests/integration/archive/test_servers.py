@@ -1,7 +1,5 @@
 """The servers of these tests do what an archive relies on."""
 
-from __future__ import annotations
-
 import base64
 from datetime import UTC, datetime, timedelta
 from urllib.error import HTTPError

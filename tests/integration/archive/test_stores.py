@@ -1,7 +1,5 @@
 """The behaviour that all stores share: SeaweedFS and MinIO with and without versions, Azurite, and memory."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """``sluice archive-worker`` between a real Kafka and SeaweedFS. The archive is compared with what librdkafka reads."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import subprocess

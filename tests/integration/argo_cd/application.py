@@ -1,7 +1,5 @@
 """An Application with automated sync, pruning and self-healing, and the Git repository that it follows."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

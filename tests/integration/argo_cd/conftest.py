@@ -1,7 +1,5 @@
 """Argo CD and the operator on an API server of their own, where Kubernetes' garbage collector runs too."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import AsyncIterator, Iterator
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """Argo CD's own application controller and repo server. Its API server and its web page aren't needed."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """The guide to Argo CD, with the real Argo CD deploying Sluice's objects from a Git repository."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """The jobs of an engineer on call, each on one page of the dashboard, in Chromium with a real API server and Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """An incident with dead letters of two causes, on a laptop's screen: in Chromium, with a real API server and Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from datetime import timedelta

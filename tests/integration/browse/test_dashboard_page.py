@@ -1,7 +1,5 @@
 """The dashboard's page in Chromium, with a real API server and Kafka. Its forms are filled in key by key."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 

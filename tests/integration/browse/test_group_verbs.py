@@ -1,7 +1,5 @@
 """``group rewind`` with a real Kafka and API server: a group with members needs the command only once."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -1,7 +1,5 @@
 """Listings on a broker with ACLs: they match what other clients did, and report what permissions hide."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

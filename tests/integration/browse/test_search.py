@@ -1,7 +1,5 @@
 """Searches on a real Kafka during failures, and their reports of records that they haven't read."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

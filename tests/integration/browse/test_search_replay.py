@@ -1,7 +1,5 @@
 """For random topics, ranges and selections, the command that a search prints replays exactly the matches."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

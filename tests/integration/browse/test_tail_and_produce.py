@@ -1,7 +1,5 @@
 """``topic tail`` and ``topic produce`` with a real broker. Another client writes and counts."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Timelines of topics in a real Kafka, compared with the timestamps that confluent-kafka has written."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import uuid

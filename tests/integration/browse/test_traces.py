@@ -1,7 +1,5 @@
 """The operator's process and real workers send a replay's trace to a collector; the test is the kubelet."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Prometheus accepts the alert rules, and the alerts fire only when they should."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

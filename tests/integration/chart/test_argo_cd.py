@@ -1,7 +1,5 @@
 """Argo CD's health of every kind, by the script that is shipped, run in the Lua that Argo CD has."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from datetime import UTC, datetime

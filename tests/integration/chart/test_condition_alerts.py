@@ -4,8 +4,6 @@ The kinds, conditions and reasons come from the source. Prometheus runs the char
 combination, which stays in that state for days.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

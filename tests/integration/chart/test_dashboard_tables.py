@@ -1,7 +1,5 @@
 """The tables of the Grafana dashboards show the chosen cluster, and hide nothing that no other choice would show."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The dashboards' queries, run on a real Prometheus that scrapes a real Kafka and the operator's registry."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The demo's overlay keeps the brokers' external address when it is applied again."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

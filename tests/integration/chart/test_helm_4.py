@@ -4,8 +4,6 @@ Helm 4 applies on the server side, so the API server rejects a change to a field
 a field is part of each story, so each has an API server of its own. No controllers run there, so Helm doesn't wait.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterator

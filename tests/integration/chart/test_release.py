@@ -4,8 +4,6 @@ No controllers run here, so nothing becomes ready and no hook can finish: releas
 uninstalled without hooks. That the operator comes up, and that uninstalling wedges nothing, is seen in ``e2e/``.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator, Mapping
 from pathlib import Path

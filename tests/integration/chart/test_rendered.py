@@ -1,7 +1,5 @@
 """The rendered Helm chart is confined, has the least privileges, contains no secrets, and matches the golden files."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

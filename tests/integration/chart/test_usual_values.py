@@ -1,7 +1,5 @@
 """The values that charts of operators commonly offer for their own Deployment and objects."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

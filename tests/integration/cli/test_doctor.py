@@ -1,7 +1,5 @@
 """The doctor on a real API server: its report on a broken cluster, and a support bundle without secrets."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

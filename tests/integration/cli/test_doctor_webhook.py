@@ -1,7 +1,5 @@
 """The doctor's check of the webhook, on a real API server with the chart's webhooks and a replica behind them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

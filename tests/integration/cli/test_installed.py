@@ -1,7 +1,5 @@
 """Sluice as pip installs it, away from the checkout: the plugin, and a worker that copies records."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

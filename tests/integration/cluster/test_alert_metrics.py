@@ -1,7 +1,5 @@
 """The metrics that alerts rely on, while a real Kafka with Sluice's configuration loses one node and then another."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Fencing in a cluster as Sluice configures it: a dead broker is fenced immediately, and a live broker never is."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """cert-manager's own controllers issue and renew a real broker's certificates. They take minutes to build."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

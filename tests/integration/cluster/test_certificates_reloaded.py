@@ -1,7 +1,5 @@
 """Two real brokers get new certificates and CAs while they run, from an operator that is killed again and again."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime, timedelta
 from itertools import count

@@ -1,7 +1,5 @@
 """Certificates and CAs from users' Secrets: on a real API server, and at the handshake of a real broker."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from itertools import count
 from pathlib import Path

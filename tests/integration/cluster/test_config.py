@@ -1,7 +1,5 @@
 """The configuration that the operator writes, run by the broker image's entrypoint: a secure cluster that heals."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import ssl

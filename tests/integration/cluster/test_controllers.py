@@ -1,7 +1,5 @@
 """Controllers that are added, lose their disk, and are removed, on a real Kafka as the operator configures it."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import AsyncIterator

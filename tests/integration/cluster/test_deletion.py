@@ -1,7 +1,5 @@
 """The deletion policy decides whether a deleted cluster's data is kept, even if the operator was down."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Drains and cordons on a real Kafka of four brokers, in each supported version; only pods are played."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections import Counter

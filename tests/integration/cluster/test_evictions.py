@@ -1,7 +1,5 @@
 """The Kafka nodes that Kubernetes may evict, depending on the observed state of Kafka."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from itertools import count
 

@@ -1,7 +1,5 @@
 """Listeners behind a Gateway, on a real API server: the routes, the status, and clients that connect through it."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """``growTo`` and the claims' other fields on real API servers, whose admission rejects or drops some of them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Leadership on a real Kafka: each broker's share of Kafka's own topics, and confirmed unclean elections."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterator

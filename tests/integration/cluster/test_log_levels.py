@@ -1,7 +1,5 @@
 """Log levels on real nodes under real supervisors; only the kubelet, which delivers the file, is played."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Mapping, Sequence

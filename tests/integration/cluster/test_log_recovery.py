@@ -1,7 +1,5 @@
 """The progress that a real broker reports while it recovers its logs."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

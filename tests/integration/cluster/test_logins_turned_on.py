@@ -1,7 +1,5 @@
 """One rolling restart gives nodes the classes for logins. The API server is real, and pods and Kafka are simulated."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 from itertools import count

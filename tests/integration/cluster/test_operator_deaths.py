@@ -1,7 +1,5 @@
 """The operator dies after each of its writes, on a real API server; the outcome is that of an undisturbed one."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass, field

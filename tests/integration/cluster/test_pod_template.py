@@ -1,7 +1,5 @@
 """Pod templates, from the spec to pods that a real API server accepts. Kafka is simulated."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.integration.world import Body, World

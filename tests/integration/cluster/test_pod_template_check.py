@@ -1,7 +1,5 @@
 """Admission validates a pod template by a dry run on the API server, and reports errors for the cluster's fields."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

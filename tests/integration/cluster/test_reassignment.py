@@ -1,7 +1,5 @@
 """Reassignment of replicas, with a real API server and four real brokers. Only the pods are simulated."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The reconciliation of a cluster on a real API server. Pods and Kafka are simulated."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.integration.world import Killed, World

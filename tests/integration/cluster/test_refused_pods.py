@@ -1,7 +1,5 @@
 """Nodes on a real API server whose policies refuse or change their pods."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A backup of a cluster that is restored into another namespace, on a real API server."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster that people stop for the night, as the guide says, on a real API server; pods and Kafka are played."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from harness.integration.world import World

@@ -1,7 +1,5 @@
 """The rescue of a kept folder's records by the runbook's commands, and the folder's deletion on request."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

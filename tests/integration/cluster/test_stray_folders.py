@@ -1,7 +1,5 @@
 """Stray folders from their cause to their deletion: real brokers under real supervisors; only pods are played."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import time

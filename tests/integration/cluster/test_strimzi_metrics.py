@@ -1,7 +1,5 @@
 """The metrics to which the manual translates those of the JMX exporter and of Kafka Exporter."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

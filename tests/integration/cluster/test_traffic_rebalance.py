@@ -1,7 +1,5 @@
 """Traffic on a real Kafka of four brokers: its measurement, and a rebalance by it. The test moves the clock."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """A cluster's reaction to outside changes and failures, on a real API server. Pods and Kafka are simulated."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

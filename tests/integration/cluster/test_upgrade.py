@@ -1,7 +1,5 @@
 """Canary upgrades with automatic rollback, on a real API server. Pods, Kafka and the probe are simulated."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Volumes of a cluster on a real API server: they grow, and are never made smaller."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.integration.world import World

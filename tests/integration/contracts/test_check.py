@@ -1,7 +1,5 @@
 """``sluice check`` gives the verdicts of a real API server with Sluice's webhooks."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

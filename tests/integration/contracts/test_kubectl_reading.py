@@ -1,7 +1,5 @@
 """``sluice check`` reads random files as the real kubectl does. ``SLUICE_TEST_MANIFESTS`` sets their number."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

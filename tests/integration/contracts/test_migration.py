@@ -1,7 +1,5 @@
 """Replays between two Kafkas and registries, written and read by confluent-kafka's serializers."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

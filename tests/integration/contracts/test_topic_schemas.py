@@ -1,7 +1,5 @@
 """A Topic's schema with a real API server, a real Kafka, and a registry."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

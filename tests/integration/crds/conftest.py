@@ -3,8 +3,6 @@
 What rules are estimated to cost, by which an API server takes a CRD or doesn't, differs between releases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

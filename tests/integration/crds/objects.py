@@ -1,7 +1,5 @@
 """Valid objects and modified copies of them, which a client sends with strict field validation."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Mapping

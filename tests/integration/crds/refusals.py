@@ -1,7 +1,5 @@
 """Objects and changes that the API server refuses, each with a part of its message."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.integration.crds.objects import NODE_PORT, POOL, QUERY, REF

@@ -1,7 +1,5 @@
 """The same file applied by the client and on the server: no conflict, and nothing of the spec changes."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

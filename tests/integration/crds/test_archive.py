@@ -1,7 +1,5 @@
 """The API server's validation of Archives. Each rejection includes a solution."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.crds.objects import GOOD, Api, RefusedError

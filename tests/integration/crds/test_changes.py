@@ -1,7 +1,5 @@
 """The changes to an existing object that the API server accepts, and the columns that it shows."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """The columns that ``kubectl get`` shows for a ReplayJob in each mode, and for a ConsumerGroup."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

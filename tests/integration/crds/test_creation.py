@@ -3,8 +3,6 @@
 Nothing here needs the operator: these rules hold also while none runs.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

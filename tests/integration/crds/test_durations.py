@@ -1,7 +1,5 @@
 """Durations in weeks and years, in the rules that compare them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.crds.objects import GOOD, Api, RefusedError, replace_at_path

@@ -1,7 +1,5 @@
 """The API server's validation of listeners without TLS or authentication, and of their Users."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

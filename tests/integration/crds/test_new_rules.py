@@ -4,8 +4,6 @@ Kubernetes 1.32 and older also hold writes of the status to such a rule. So what
 refused by its webhook alone.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The chart and the quickstart on the oldest Kubernetes version that the chart allows."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import yaml

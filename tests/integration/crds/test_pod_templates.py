@@ -1,7 +1,5 @@
 """Pod templates can use Kubernetes' fields, but can't override what Sluice needs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The API server's validation of retention classes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The API server's validation of RetentionHolds: dates, times and immutability."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.crds.objects import GOOD, Api, RefusedError

@@ -1,7 +1,5 @@
 """The API server's validation of Topics: unquoted values, and an optional number of partitions."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Mapping
 from typing import Any

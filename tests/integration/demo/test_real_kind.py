@@ -1,7 +1,5 @@
 """The real kind, driven as the demo drives it. Docker is played, so no node runs."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

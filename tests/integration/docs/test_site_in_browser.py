@@ -1,7 +1,5 @@
 """The manual's site in Chromium. ``open_page`` fails a test on a script error or a request to another host."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from functools import partial

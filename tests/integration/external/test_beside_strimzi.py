@@ -1,7 +1,5 @@
 """The guide to replays on Strimzi's Kafka, with a Kafka, Secrets and ACLs as Strimzi makes them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shlex

@@ -1,7 +1,5 @@
 """A Kafka that Sluice doesn't run, reached as its MessagingCluster says: over TLS, with a password from a Secret."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -1,7 +1,5 @@
 """An import creates objects for the contents of a Kafka cluster, and applying them changes nothing in it."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any

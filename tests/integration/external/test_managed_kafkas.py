@@ -3,8 +3,6 @@
 Relays before one real broker play the restrictions of managed services. One real operator serves all of them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import traceback

@@ -4,8 +4,6 @@ Kafka and the API server are real. No kubelet runs here, so a port-forward is a 
 loopback, where each broker has a port of its own. The scenario ``beside_strimzi`` uses real port-forwards.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

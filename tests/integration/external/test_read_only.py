@@ -1,7 +1,5 @@
 """A read-only cluster: every object reports what it would change, and nothing changes."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A Kafka that Sluice doesn't run, reached with tokens: a broker of Sluice's own image, at its listener for tokens."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

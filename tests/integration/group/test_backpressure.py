@@ -1,7 +1,5 @@
 """Backpressure on a real broker: Kafka's arithmetic of quotas, and the guide's objects from the plan to the release."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """Dead letters and share groups on a real Kafka, with a real share consumer."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

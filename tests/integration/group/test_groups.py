@@ -1,7 +1,5 @@
 """Consumer groups on a real Kafka and a real API server: where they start, and how far they are behind."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator

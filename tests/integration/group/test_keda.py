@@ -1,7 +1,5 @@
 """The guide to KEDA: the requests of its scaler, sent with the User and the Secret's keys from the page."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

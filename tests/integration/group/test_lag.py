@@ -1,7 +1,5 @@
 """Lag and members on a real Kafka: behind transactions, with large batches, and through a storm of rebalances."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncIterator

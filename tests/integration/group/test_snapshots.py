@@ -1,7 +1,5 @@
 """Snapshots on a real Kafka and API server: taking them, rewinding to them, restoring offsets, and deletion."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ Kubernetes assigns the ports. No kubelet runs here, so the test reads the argume
 opening them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

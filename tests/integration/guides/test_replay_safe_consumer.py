@@ -1,7 +1,5 @@
 """The example consumer bills each order once, whatever happens to it, and whatever Sluice's real worker replays."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

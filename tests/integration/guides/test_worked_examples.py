@@ -1,7 +1,5 @@
 """The commands of the guides on replay-safe consumers and on incidents, exactly as the pages print them."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

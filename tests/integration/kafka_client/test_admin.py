@@ -1,7 +1,5 @@
 """The administration client on a real Kafka: every request that nothing else here sends, and how failures look."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """The real reconcilers add and remove a listener without authentication, while clients write to the real brokers."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """Nodes without the classes for listeners without authentication never serve such a listener's requests."""
 
-from __future__ import annotations
-
 import shutil
 import zipfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Listeners without TLS or authentication on a real broker, which forwards requests to a separate controller."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

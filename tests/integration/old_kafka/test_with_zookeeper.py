@@ -3,8 +3,6 @@
 With ZooKeeper only the controller takes changes, and each broker learns of them by itself, later and in no fixed order.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator, Iterator

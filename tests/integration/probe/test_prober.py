@@ -1,7 +1,5 @@
 """The probe against real Kafka: each broker is measured, and a dead one doesn't hide the others."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

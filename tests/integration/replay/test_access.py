@@ -1,7 +1,5 @@
 """Revocation and renewal of the credentials of running workers, on a real API server and a real Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import AsyncIterator, Mapping

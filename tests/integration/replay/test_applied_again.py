@@ -1,7 +1,5 @@
 """A ReplayJob that is applied again as its messages advise, on a real API server and a real Kafka: each record once."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

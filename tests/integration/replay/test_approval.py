@@ -1,7 +1,5 @@
 """Replays that need approval: a real API server asks the operator's webhook and RBAC about people with real tokens."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Ranges by time on a real Kafka, whose lookup by time also finds transaction markers and records dated ahead."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Replays that are suspended, resumed and cancelled midway, on a real API server and a real Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

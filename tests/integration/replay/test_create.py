@@ -1,7 +1,5 @@
 """``kubectl sluice replay create`` checks a replay by dry runs instead of querying Kafka, and leaves none behind."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

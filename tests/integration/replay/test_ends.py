@@ -1,7 +1,5 @@
 """ReplayJobs that fail, and what they leave behind, on a real API server and a real Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Random replays on a real Kafka: each copies exactly what the documented rules specify."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Nothing waits for `offsets.retention.minutes`: positions are committed again, as
 before Kafka 2.1, which says how long they are to be kept. Kafka removes them as it does all others.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import AsyncIterator

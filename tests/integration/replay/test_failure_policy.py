@@ -1,7 +1,5 @@
 """The pod failures that count towards a Job's backoff limit, with the real Job controller. The test is the kubelet."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

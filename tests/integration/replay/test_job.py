@@ -1,7 +1,5 @@
 """ReplayJobs on a real API server and a real Kafka with an authorizer; the test is the kubelet and runs the workers."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

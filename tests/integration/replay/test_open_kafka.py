@@ -1,7 +1,5 @@
 """Replays on an external Kafka that allows everyone where there are no ACLs. Other clients keep their access."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncIterator, Iterator

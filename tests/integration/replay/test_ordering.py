@@ -1,7 +1,5 @@
 """A ReplayJob skips records that would overwrite newer values. Its workers have only their own ACLs."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

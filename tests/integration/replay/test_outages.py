@@ -1,7 +1,5 @@
 """ReplayJobs during outages of Kafka and Kubernetes nodes, and with unusual names, on real servers."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections import Counter

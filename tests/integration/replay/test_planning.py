@@ -1,7 +1,5 @@
 """The plan of a ReplayJob, with its warnings and rejections, on a real API server and a real Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from pathlib import Path

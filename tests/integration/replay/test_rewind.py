@@ -1,7 +1,5 @@
 """Rewinds on a real Kafka and API server: a group without members is moved once, and the move can be undone."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

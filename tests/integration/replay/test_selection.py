@@ -1,7 +1,5 @@
 """The selection of records within a range, from the manifest to the copies, on a real API server and Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable

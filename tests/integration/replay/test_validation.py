@@ -1,7 +1,5 @@
 """Replays that validate values with the target's schema, on a real API server and a real Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import struct

@@ -1,7 +1,5 @@
 """Retention classes on a real Kafka with short times: minimum and maximum retentions are kept, and reported."""
 
-from __future__ import annotations
-
 import asyncio
 import csv
 import io

@@ -1,7 +1,5 @@
 """Deletion windows with the whole operator, which has the chart's permissions, on a real Kafka and API server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -1,7 +1,5 @@
 """Erasures on two real brokers and a real API server. The tests check the result in the brokers' files."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -1,7 +1,5 @@
 """Retention holds on a real Kafka and API server: a user with all ACLs tries every way of removing records."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

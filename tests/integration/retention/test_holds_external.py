@@ -1,7 +1,5 @@
 """Retention holds on somebody else's Kafka of three brokers: with and without a super user, and with a dead broker."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A real API server lets admission record who confirms and who deletes."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Sluice's definitions and parsing of topic settings, compared with the classes in Kafka's jars."""
 
-from __future__ import annotations
-
 import json
 
 from hack.topic_settings import FILE, ask_kafka, format_definitions

@@ -1,7 +1,5 @@
 """On a real Kafka: records wait for their groups, changes show their effect, and late records are reported."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

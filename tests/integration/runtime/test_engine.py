@@ -1,7 +1,5 @@
 """The engine on a real API server: its writes, watches, leader election and admission."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import signal

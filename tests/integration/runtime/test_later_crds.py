@@ -1,7 +1,5 @@
 """This operator on the CRDs of a later release: they have fields that it doesn't know, with defaults."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Values of the wrong type, which the webhook can correct before a real API server validates them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """etcd is restored from a backup: the API server goes back in time, and its versions with it."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any

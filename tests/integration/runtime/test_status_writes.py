@@ -1,7 +1,5 @@
 """Statuses on a real API server, which compares no UIDs when one is patched."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.integration.world import World

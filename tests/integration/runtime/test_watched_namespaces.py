@@ -1,7 +1,5 @@
 """An operator of some namespaces, with only the chart's permissions, of which one is deleted and comes back."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

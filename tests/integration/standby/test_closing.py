@@ -1,7 +1,5 @@
 """Closing an external primary of two real brokers, on which Sluice is no super user. The tests play the standby."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

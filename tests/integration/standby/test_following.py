@@ -3,8 +3,6 @@
 Each test has a topic, and a group of the same name. The value of each record is its number.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator

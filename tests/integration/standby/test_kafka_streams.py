@@ -3,8 +3,6 @@
 It uses the classic group protocol on the first primary, and the streams protocol on the second.
 """
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from dataclasses import dataclass

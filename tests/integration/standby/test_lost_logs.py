@@ -3,8 +3,6 @@
 Each topic has one partition, and a group of the same name. The value of each record is its number.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -4,8 +4,6 @@ The first test follows ``docs/guides/move-in.md`` for a cluster without Strimzi,
 under one operator. Its old cluster has an authorizer, and Sluice's user there has only the ACLs that the manual lists.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The size limit of a standby's offset map, with the sizes that real brokers report."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 The tests share one archive. Each of them starts with the primary that the previous test has left, and a standby.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

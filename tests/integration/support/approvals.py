@@ -1,7 +1,5 @@
 """An API server that asks the operator's webhook about approvals, and people with their own kubeconfigs."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

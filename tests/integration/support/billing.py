@@ -4,8 +4,6 @@
 signal when it first reaches that function.
 """
 
-from __future__ import annotations
-
 import os
 import runpy
 import signal

@@ -1,7 +1,5 @@
 """The state that a test must restore on a shared broker, because it applies to all topics or all users."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

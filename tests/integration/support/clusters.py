@@ -1,7 +1,5 @@
 """The MessagingCluster of a world with simulated nodes: apply it, reconcile it, and inspect its objects."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, Final, cast

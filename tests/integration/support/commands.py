@@ -1,7 +1,5 @@
 """Run the ``sluice`` command against a test's API server."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -1,7 +1,5 @@
 """A cluster with certificates of a company's PKI: their Secrets, and a real broker with clients that verify it."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping

@@ -1,7 +1,5 @@
 """Scans of a group's dead letters, their metrics, and Redrives that send them back."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from datetime import UTC, datetime

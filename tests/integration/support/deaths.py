@@ -1,7 +1,5 @@
 """An operator that watches a loopback cluster's pods, the statuses of dead containers, and a client."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

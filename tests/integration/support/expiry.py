@@ -1,7 +1,5 @@
 """Lets committed offsets expire soon, by the request of clients of before Kafka 2.1, which has a retention time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from kafka.protocol.consumer import OffsetCommitRequest

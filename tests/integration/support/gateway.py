@@ -1,7 +1,5 @@
 """A gateway in front of a loopback cluster: Traefik, its parts of the Gateway API, and forwarding Services."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, asynccontextmanager, contextmanager

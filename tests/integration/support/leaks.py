@@ -1,7 +1,5 @@
 """A search for private keys and passwords everywhere but in Secrets."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Read a User's Secret, and run the commands that rotate or revoke its logins."""
 
-from __future__ import annotations
-
 import asyncio
 
 from harness.integration.waiting import eventually

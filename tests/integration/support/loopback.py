@@ -1,7 +1,5 @@
 """Real brokers on loopback, as the operator of a world reaches them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

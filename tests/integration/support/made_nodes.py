@@ -1,7 +1,5 @@
 """Kafka nodes on loopback that use exactly the files that Sluice has generated for their pods."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Each kind of object, tried through a relay. What Sluice claims to have done is checked at the broker itself."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Collection

@@ -1,7 +1,5 @@
 """A Secret in a folder as the kubelet mounts it, and Java producers with the configuration that names its files."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

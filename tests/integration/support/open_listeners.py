@@ -1,7 +1,5 @@
 """A controller and a separate broker, with listeners that have no TLS or no authentication."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Short time limits of the operator, lifted for tests that assert the result of a single reconciliation."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """Run the probe against real brokers, and read its metrics."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

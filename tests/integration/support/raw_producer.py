@@ -3,8 +3,6 @@
 Records are packed by kafka-python, and nothing here is what replays are copied with.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gzip
 import struct

@@ -1,7 +1,5 @@
 """A MessagingCluster of four real brokers whose replicas move. The test module supplies the brokers as ``four``."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A replay as a test case: what is written to the source, and what the ReplayJob asks for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, fields, is_dataclass, replace
 from datetime import UTC, datetime

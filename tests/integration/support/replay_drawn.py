@@ -4,8 +4,6 @@ Each case has a number of its own, which gives it again. (hypothesis would run o
 differ little from the one before.)
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """A running replay that a test interrupts midway."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from pathlib import Path

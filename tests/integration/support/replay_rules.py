@@ -1,7 +1,5 @@
 """The records that a replay must copy, derived from the documented rules without using Sluice's code."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Many parallel replays on one Kafka cluster, which Sluice plans and copies, checked against the rules."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import random

@@ -1,7 +1,5 @@
 """Creates, writes and reads the topics of many cases together, because one at a time would take minutes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

@@ -1,7 +1,5 @@
 """A real broker that deletes old segments quickly, and a cluster with retention classes for it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

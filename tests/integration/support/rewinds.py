@@ -1,7 +1,5 @@
 """A group to rewind on a real Kafka, and the command that undoes a Rewind."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

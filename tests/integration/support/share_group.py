@@ -1,7 +1,5 @@
 """A share group whose only member rejects all that it is given: Kafka writes its dead letters then (KIP-1191)."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Real brokers with stray folders: their cluster's spec, a client of their supervisors, and conditions to wait for."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

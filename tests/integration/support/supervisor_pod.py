@@ -1,7 +1,5 @@
 """A broker's container with the real supervisor, and with a script in place of Kafka."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Start the first process of a broker's container on a given disk, and wait for its output."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

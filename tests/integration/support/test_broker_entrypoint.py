@@ -1,7 +1,5 @@
 """The broker image's entrypoint with each kind of disk that it may find, and with Kafka's own tools."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

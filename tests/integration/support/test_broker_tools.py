@@ -1,7 +1,5 @@
 """Kafka's scripts in the broker's image, used as ``docs/guides/kafka-tools.md`` says."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

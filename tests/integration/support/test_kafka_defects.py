@@ -1,7 +1,5 @@
 """The table of Kafka's defects, compared with what the real jars do."""
 
-from __future__ import annotations
-
 import pytest
 
 from hack.kafka_defects import find_defects, original_jars

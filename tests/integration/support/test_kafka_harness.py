@@ -1,7 +1,5 @@
 """The Kafka fixtures that the other integration tests use."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from kafka import KafkaAdminClient

@@ -1,7 +1,5 @@
 """Anything that a test leaves on shared servers is removed, or fails that test."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The file systems of the local Kubernetes' class ``limited``, without that Kubernetes."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Processes that tests start don't outlive them, and the cleanup kills no other process."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The supervisor in the broker's container, with a script instead of Kafka and a listener instead of controllers."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

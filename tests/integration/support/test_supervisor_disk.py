@@ -1,7 +1,5 @@
 """The supervisor's handling of a disk that can't be written."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The evidence that the supervisor reads from segments: a stray folder's last batch and time, and deleted topics."""
 
-from __future__ import annotations
-
 import random
 import struct
 import uuid

@@ -1,7 +1,5 @@
 """The supervisor's copy of Log4j's configuration, with a script in Kafka's place."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

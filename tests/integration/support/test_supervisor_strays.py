@@ -1,7 +1,5 @@
 """The supervisor's requests for stray folders, with the operator's client and a script in Kafka's place."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

@@ -1,7 +1,5 @@
 """An OIDC issuer on loopback, tokens of the API server, and clients that log in with tokens."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

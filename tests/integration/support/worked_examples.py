@@ -6,8 +6,6 @@ Times, hashes and durations differ in each run, so a test checks the facts in a 
 With ``SLUICE_TEST_WRITE_GUIDES=1``, a test that passes also writes the output of its run into the guide.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

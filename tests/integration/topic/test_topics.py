@@ -1,7 +1,5 @@
 """Topics on a real Kafka and a real API server."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """Rotation on an external Kafka, restarts of clients, and the search for keys and passwords outside of Secrets."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Credentials of Users on a real Kafka: how long certificates, passwords and Secrets last, and whose they are."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from datetime import timedelta
 from pathlib import Path

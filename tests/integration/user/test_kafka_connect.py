@@ -1,7 +1,5 @@
 """The guide to Kafka Connect: a real worker with the topics, the user and the ACLs of the page, and no others."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Java reads the keystore that a User with ``strimziKeys`` gets."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from datetime import UTC, datetime

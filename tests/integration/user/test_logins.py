@@ -1,7 +1,5 @@
 """Rotation and revocation of Users' credentials on two real brokers with Sluice's classes, seen by librdkafka."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading

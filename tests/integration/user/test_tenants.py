@@ -1,7 +1,5 @@
 """Tenants and encryption at rest: at the API server with the chart's webhooks, and on a Kafka with an authorizer."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import AsyncIterator, Awaitable, Callable

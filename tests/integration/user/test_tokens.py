@@ -1,7 +1,5 @@
 """Logins with tokens of a real API server and of an OIDC issuer, on brokers of the oldest and the newest Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Users on a real Kafka with an authorizer and a real API server. The credentials in their Secrets work."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncIterator

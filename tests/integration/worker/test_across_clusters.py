@@ -1,7 +1,5 @@
 """Copies between two Kafka clusters with authorizers, by workers that log in to each cluster as it requires."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Bookmarks on a real Kafka: a client that isn't Sluice's finds the right record at each of them."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from pathlib import Path

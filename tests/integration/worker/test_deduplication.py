@@ -1,7 +1,5 @@
 """Deduplication of records on a real Kafka, with workers that are killed midway."""
 
-from __future__ import annotations
-
 import json
 from io import BytesIO
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Failures of brokers, coordinators, the network and a disk during a replay. Each record arrives once."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -4,8 +4,6 @@ Such a partition is made by writing to it on behalf of a transaction that doesn'
 is told not to ask the coordinator. That Kafka forgets is shown in ``test_faults.py``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager

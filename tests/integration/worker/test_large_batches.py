@@ -1,7 +1,5 @@
 """Large batches, whose records never come into the worker's memory."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A real leader loses its log and is filled again, so that the copied offsets contain different records."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Replays on a real Kafka that are slowed by rate limits or by a lagging group, and still copy exactly once."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re

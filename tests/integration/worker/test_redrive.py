@@ -1,7 +1,5 @@
 """Redrives on a real Kafka, for each supported format of dead letters. Each dead letter is sent back once."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -1,7 +1,5 @@
 """Replays that write to other partitions, on a real Kafka: each record once, and those of a key in order."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

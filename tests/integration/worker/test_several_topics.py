@@ -1,7 +1,5 @@
 """Several topics in one ReplayJob with a changing number of workers, on a broker that enforces ACLs."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import time

@@ -3,8 +3,6 @@
 A worker is killed by closing its sink, which says nothing to the target.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import replace

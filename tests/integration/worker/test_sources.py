@@ -4,8 +4,6 @@ A new one needs fixtures like ``kafka_log`` and ``unshared_kafka_log``, named in
 Tests that name ``kafka_log`` itself are about a `SearchableSource`, or a source that connects before its first read.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import uuid

@@ -1,7 +1,5 @@
 """A worker's reaction to a source or target that differs from the plan or changes midway, on a real Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import time

@@ -1,7 +1,5 @@
 """The replay worker on a real Kafka: whatever is in the source, and whatever happens, each record arrives once."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import random

@@ -1,7 +1,5 @@
 """Values of Kafka's configuration as people write them in YAML."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """From pydantic models to structural schemas."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from enum import StrEnum

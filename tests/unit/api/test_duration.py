@@ -1,7 +1,5 @@
 """Durations in specs and commands."""
 
-from __future__ import annotations
-
 import random
 import re
 

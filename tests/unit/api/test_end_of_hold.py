@@ -1,7 +1,5 @@
 """The moment at which a hold ends."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """Generated files are up to date, and the generator notices when they aren't."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The operator can read every value that a pattern of a CRD lets in, and nobody is shown the pattern."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Objects that another release of Sluice has written, or whose CRD is another release's."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The options of a rebalance in the value of its annotation."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.api.rebalance_request import BalanceBy, RebalanceRequest, parse_rebalance_request

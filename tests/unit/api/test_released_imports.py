@@ -1,7 +1,5 @@
 """Programs that import an earlier release's ``sluice.api`` keep working."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 import subprocess

@@ -1,7 +1,5 @@
 """The reference of each kind marks the status fields that are only Sluice's own memory."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 

@@ -1,7 +1,5 @@
 """A Topic's settings are read into Kafka's notation once, if they have one clear meaning."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The filter leaves out the records of erased keys, and nothing else."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import random

@@ -1,7 +1,5 @@
 """Format 1 stays readable, by Sluice and by its description. The folder format_1 must never change."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ Release 0.3.0 wrote it with `write_example`, under a transit key of Vault 2.0.1.
 the objects: that key as Vault exports it, and the versions that the bucket gave to the packs.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from dataclasses import replace

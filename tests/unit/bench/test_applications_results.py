@@ -1,7 +1,5 @@
 """The applications' benchmark notices each kind of wrong result, and computes its figures from the rounds."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

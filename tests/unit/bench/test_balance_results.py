@@ -1,7 +1,5 @@
 """The balance benchmark's load needs moves, and its figures notice a rebalance that didn't work."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The canary benchmark's figures follow from the clients' logs, and a case that wasn't measured never passes."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A run of faults can be resumed, and its figures are those of all legs."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The figures of the benchmark of contracts, and the rules that its worker gets."""
 
-from __future__ import annotations
-
 from bench.contracts.contestants import build_rules
 from bench.contracts.results import compute_figures, list_missed
 

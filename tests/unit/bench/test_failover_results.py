@@ -1,7 +1,5 @@
 """A run of kills can be interrupted and resumed, and its distributions are those of all of them."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The keys benchmark counts what went wrong, and has no figure for what it didn't measure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 from typing import Any

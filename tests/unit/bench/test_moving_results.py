@@ -1,7 +1,5 @@
 """The benchmark of moving in notices what a conversion loses, and the page shows what it has recorded."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """What was measured of objects is kept with what it was measured on."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

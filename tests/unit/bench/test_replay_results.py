@@ -1,7 +1,5 @@
 """Figures of replays are ratios of medians, of contestants that were measured together; inputs are replaced whole."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The figures of the search benchmark."""
 
-from __future__ import annotations
-
 from bench.earlier_release import CURRENT
 from bench.replay.measured import Run
 from bench.search.results import TIMELINE_RELEASE, SearchResults, TimelineResults, list_misses

@@ -1,7 +1,5 @@
 """Kubernetes objects, of which a person may read only some."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Finding the cluster, the topic and a User, with the permissions that a person has in Kubernetes."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import subprocess

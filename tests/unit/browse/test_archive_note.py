@@ -1,7 +1,5 @@
 """A search names the Archive that may have what Kafka has deleted."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Connecting to an external cluster with the credentials in a Secret, such as that of a Strimzi KafkaUser."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime
 from unittest.mock import AsyncMock

@@ -1,7 +1,5 @@
 """The last records are found behind gaps, with memory for little more than those that are shown."""
 
-from __future__ import annotations
-
 import random
 import sys
 

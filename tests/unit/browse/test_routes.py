@@ -1,7 +1,5 @@
 """TLS over a route is verified as over a direct connection, by both clients of Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """A search's judgement of the records in batches."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from random import Random

@@ -1,7 +1,5 @@
 """Port-forwards to an external cluster lead only to the pods of its bootstrap Service."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from unittest.mock import AsyncMock

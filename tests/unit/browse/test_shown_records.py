@@ -4,8 +4,6 @@ Schemas, values, keys and headers are drawn. fastavro and Google's library write
 SLUICE_TEST_SCHEMAS draws more.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os

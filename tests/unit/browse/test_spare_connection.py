@@ -1,7 +1,5 @@
 """The connection that has tested a route is used once more, or closed."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import AsyncMock, Mock
 

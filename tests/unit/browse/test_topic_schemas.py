@@ -1,7 +1,5 @@
 """Versions come from the Topic, or from a registry that needs no credentials of the operator."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 from harness.servers.schema_registry import StandInRegistry, serve

@@ -1,7 +1,5 @@
 """Enums compare by name and by number. In all else they stay a number (Protobuf) or a string (Avro)."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from functools import cache

@@ -1,7 +1,5 @@
 """CEL: its results, errors and limits."""
 
-from __future__ import annotations
-
 import os
 import random
 from datetime import UTC, datetime, timedelta

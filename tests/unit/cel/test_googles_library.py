@@ -1,7 +1,5 @@
 """Sluice's evaluator agrees with Google's, in results and in failures, apart from the deviations listed here."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import random

@@ -1,7 +1,5 @@
 """Comparisons that can't be true because of their types are noted, and others aren't."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.cel.expressions import compile_cel

@@ -1,7 +1,5 @@
 """A pseudo-terminal as standard error, for tests of progress bars."""
 
-from __future__ import annotations
-
 import io
 import os
 import termios

@@ -1,7 +1,5 @@
 """``sluice check`` judges manifests as people keep them, and says what it can't judge."""
 
-from __future__ import annotations
-
 import json
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Completion of commands, flags and names, from the program that answers up to the scripts of shells."""
 
-from __future__ import annotations
-
 import os
 import random
 import shlex

@@ -1,7 +1,5 @@
 """The image's entrypoint runs the commands of the Jobs that the operator creates, and exits with their codes."""
 
-from __future__ import annotations
-
 import runpy
 import signal
 import subprocess

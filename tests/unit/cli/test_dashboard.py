@@ -1,7 +1,5 @@
 """The dashboard's server: its guards, its exact numbers, its shared sessions, and what it does to ReplayJobs."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

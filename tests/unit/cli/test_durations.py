@@ -1,7 +1,5 @@
 """Durations as people write them in flags, and as the commands print them."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

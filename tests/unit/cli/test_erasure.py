@@ -1,7 +1,5 @@
 """``kubectl sluice topic erase``: how a key is given, and that it is printed nowhere."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

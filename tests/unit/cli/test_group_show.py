@@ -1,7 +1,5 @@
 """``sluice group show`` waits for a measurement only if one can come, and sums it up."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from datetime import UTC, datetime
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """``kubectl sluice hold release``: the effect comes first."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """``sluice import`` writes files that people go on to edit."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

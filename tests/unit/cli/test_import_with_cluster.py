@@ -1,7 +1,5 @@
 """``sluice import --with-cluster`` converts a directory as people keep it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

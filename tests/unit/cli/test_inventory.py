@@ -1,7 +1,5 @@
 """Nobody waits for an inventory that the operator won't take."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

@@ -1,7 +1,5 @@
 """``kubectl sluice rotate user`` and ``revoke user`` succeed only if it was done."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from unittest.mock import AsyncMock
 

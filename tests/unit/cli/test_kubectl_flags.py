@@ -1,7 +1,5 @@
 """Flags stand where people type them: before the command, as with kubectl, or after it."""
 
-from __future__ import annotations
-
 import io
 import os
 import shlex

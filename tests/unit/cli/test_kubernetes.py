@@ -1,7 +1,5 @@
 """A command that finds no way to Kubernetes says so in a sentence."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

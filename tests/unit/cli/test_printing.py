@@ -1,7 +1,5 @@
 """Text stays text in YAML, in tables and in lines."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

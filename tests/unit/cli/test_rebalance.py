@@ -1,7 +1,5 @@
 """What ``kubectl sluice rebalance`` asks for follows from the cluster alone."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

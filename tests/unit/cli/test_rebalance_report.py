@@ -1,7 +1,5 @@
 """The drawing of ``kubectl sluice rebalance --dry-run``."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 from typing import Any

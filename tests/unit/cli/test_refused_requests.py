@@ -1,7 +1,5 @@
 """What the API server refuses is told to whoever typed the command in a sentence that says what to do."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The report on retention, for people, programs and spreadsheets."""
 
-from __future__ import annotations
-
 import csv
 import io
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """``kubectl sluice standby``, with a list of the statuses that the operator reports after a change."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Commands start fast: heavy modules are imported only where a command needs them."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """``kubectl sluice topic restore`` with an operator that runs whenever the command waits."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """What ``sluice upgrade`` asks for follows from the cluster's status alone."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

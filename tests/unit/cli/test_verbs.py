@@ -1,7 +1,5 @@
 """``group rewind``, ``group redrive``, ``hold create`` and ``hold list`` work out what the objects already say."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import AsyncIterator, Mapping

@@ -1,7 +1,5 @@
 """The demo's check finds every way in which a replay or a restore could be wrong."""
 
-from __future__ import annotations
-
 import datetime
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Flights become events that Kafka can keep in order."""
 
-from __future__ import annotations
-
 import datetime
 import json
 

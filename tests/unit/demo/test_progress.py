@@ -1,7 +1,5 @@
 """A run that fails says which step it was, why, and how to see more."""
 
-from __future__ import annotations
-
 import io
 import sys
 from pathlib import Path

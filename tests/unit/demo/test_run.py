@@ -1,7 +1,5 @@
 """The demo judges what it finds, and says how long all of it took."""
 
-from __future__ import annotations
-
 import pytest
 
 from demo.__main__ import setup_seconds

@@ -3,8 +3,6 @@
 Choose values that would show a loss: 1999 cents rather than 700, and enums whose numbers differ.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """The reference of the commands contains everything that their help shows, as Markdown that means the same."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Every example of an expression or a migration in the manual runs, and gives the results in expression_examples.py."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Figures in the docs are those that were measured last."""
 
-from __future__ import annotations
-
 import json
 import re
 from statistics import median

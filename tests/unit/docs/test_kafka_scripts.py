@@ -1,7 +1,5 @@
 """The scripts of Kafka that users are told to run."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

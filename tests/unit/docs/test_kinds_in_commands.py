@@ -1,7 +1,5 @@
 """Commands name Sluice's kinds with their group: of two kinds with one name, kubectl takes the first by alphabet."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

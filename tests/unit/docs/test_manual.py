@@ -1,7 +1,5 @@
 """What the manual tells people to do can be done: its links, commands and manifests are those of today's product."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Each alert has a runbook, and watches metrics that exist. (Its commands and links: test_manual.)"""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any, Final

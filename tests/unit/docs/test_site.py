@@ -1,7 +1,5 @@
 """``make docs``: the manual builds, its links work in the site, and the indexes determine the navigation."""
 
-from __future__ import annotations
-
 import re
 from html import unescape
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A reader who looks up a reason or a message in the troubleshooting pages finds it, and what to do about it."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from pathlib import Path

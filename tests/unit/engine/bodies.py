@@ -1,7 +1,5 @@
 """Objects as the API server shows them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.objects import Key

@@ -1,7 +1,5 @@
 """Each subject's entries in the audit log: their ids, and the warning about a log that somebody has shortened."""
 
-from __future__ import annotations
-
 import json
 from types import SimpleNamespace
 from unittest.mock import AsyncMock

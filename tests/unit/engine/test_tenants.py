@@ -1,7 +1,5 @@
 """Reconcilers keep namespaces to their names when admission was away, or the list of tenants changes later."""
 
-from __future__ import annotations
-
 import contextlib
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Every example is one that the API takes, and the quickstart hangs together."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The guide on replay-safe consumers quotes the example exactly, and no bad value makes the example crash."""
 
-from __future__ import annotations
-
 import json
 import runpy
 import textwrap

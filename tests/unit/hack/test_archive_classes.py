@@ -1,7 +1,5 @@
 """The script that keeps Kafka's classes when a broker image is built."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

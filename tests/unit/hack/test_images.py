@@ -1,7 +1,5 @@
 """When an image is built again, and what a killed build leaves."""
 
-from __future__ import annotations
-
 import json
 import os
 import resource

@@ -1,7 +1,5 @@
 """What the lock files promise to those who install from them."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Phases of ``make test``: what is kept of their words, and what is said at the end."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """What a release publishes: one version everywhere, and a chart that names the images that were pushed."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import tomllib

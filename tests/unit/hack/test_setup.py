@@ -3,8 +3,6 @@
 ``SLUICE_TEST_SHELL`` names another shell than ``sh``, such as the bash 3.2 of macOS.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A stub of the API server's access reviews."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

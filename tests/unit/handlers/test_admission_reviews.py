@@ -1,7 +1,5 @@
 """What the API server is answered when an object is written."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock

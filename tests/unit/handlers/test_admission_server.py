@@ -1,7 +1,5 @@
 """The webhook's server on loopback."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

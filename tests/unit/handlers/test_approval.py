@@ -1,7 +1,5 @@
 """Admission of approvals: who may is for RBAC to say, who did is recorded, and in doubt nothing is written."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Mapping, Sequence

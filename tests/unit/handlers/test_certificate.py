@@ -1,7 +1,5 @@
 """The webhook's certificate: made once, renewed in time, trusted before it is served."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import ssl

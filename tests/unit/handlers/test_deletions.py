@@ -1,7 +1,5 @@
 """Admission records who deletes a Topic and who confirms, and the audit log believes no more than that."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from unittest.mock import AsyncMock

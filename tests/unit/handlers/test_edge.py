@@ -1,7 +1,5 @@
 """The edge: which events lead to a look, and what admission answers."""
 
-from __future__ import annotations
-
 import threading
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """How events of watched objects come to the handlers."""
 
-from __future__ import annotations
-
 import inspect
 from types import SimpleNamespace
 from typing import Any

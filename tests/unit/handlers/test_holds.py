@@ -1,7 +1,5 @@
 """Admission of RetentionHolds: who may hold and release is for RBAC to say, and who did is recorded."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

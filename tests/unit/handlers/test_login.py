@@ -1,7 +1,5 @@
 """The watches' token is read again before it is stale."""
 
-from __future__ import annotations
-
 import base64
 import json
 from datetime import UTC, datetime, timedelta

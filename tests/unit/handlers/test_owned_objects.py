@@ -1,7 +1,5 @@
 """A pod's news are read for deaths before anything that may have to wait is done about them."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """How the parts of a replica are wired together."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Who asked for a rotation or a revocation is recorded by admission, and by nobody else."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock
 

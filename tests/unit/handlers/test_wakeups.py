@@ -1,7 +1,5 @@
 """Which changes of a cluster have its Users looked at: each look reads a Secret, and there may be thousands."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

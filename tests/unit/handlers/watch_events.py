@@ -1,7 +1,5 @@
 """Objects as the events of kopf's watches carry them."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A stub of the admin client of a cluster that has an audit topic."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.journal.audit import TOPIC

@@ -1,7 +1,5 @@
 """The audit's topic: facts once, however often they are written; kept for good, whatever somebody set."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The ledger keeps its released format, so that entries are readable after an upgrade and after a rollback."""
 
-from __future__ import annotations
-
 import json
 import weakref
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """More positions than Kafka takes at once: each request is a batch of its topic of offsets, which takes 1 MiB."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Connected sockets on the loopback interface."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager

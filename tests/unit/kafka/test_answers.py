@@ -1,7 +1,5 @@
 """One thing's error in a request about many stays its own."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import SimpleNamespace
 from typing import Any

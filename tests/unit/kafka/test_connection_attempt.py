@@ -1,7 +1,5 @@
 """However many want to reach a cluster that doesn't answer, it is tried once."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

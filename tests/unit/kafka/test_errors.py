@@ -1,7 +1,5 @@
 """Whose fault an error is."""
 
-from __future__ import annotations
-
 import pytest
 from kafka import errors as client_errors
 

@@ -1,7 +1,5 @@
 """Requests that the library doesn't know are encoded and decoded by it all the same."""
 
-from __future__ import annotations
-
 import struct
 
 from sluice.kafka.protocol_messages import (

@@ -1,7 +1,5 @@
 """A read-only cluster gets no request that changes something, whichever client or method sends it."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 import inspect

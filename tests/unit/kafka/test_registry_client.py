@@ -1,7 +1,5 @@
 """The registry's client with servers on loopback: credentials, certificates, and answers that are no registry's."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from base64 import b64encode

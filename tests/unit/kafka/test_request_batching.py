@@ -1,7 +1,5 @@
 """Changes of many callers go to Kafka in few requests, and each caller hears of its own."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """How a cluster is reached."""
 
-from __future__ import annotations
-
 import ssl
 import subprocess
 import sys

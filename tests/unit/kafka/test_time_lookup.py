@@ -1,7 +1,5 @@
 """Kafka names no newest record for several reasons, and only a late last batch shows that its lookup has failed."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.kafka.errors import KafkaUnreachableError, ResultsByKey

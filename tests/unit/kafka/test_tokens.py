@@ -1,7 +1,5 @@
 """Tokens: how they are read, fetched from an OAuth server, signed for MSK, and handed to workers."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

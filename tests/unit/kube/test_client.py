@@ -1,7 +1,5 @@
 """The client against a server that answers as the API server does: paths, classified errors, fence, pages."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from pathlib import Path

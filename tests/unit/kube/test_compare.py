@@ -1,7 +1,5 @@
 """Whether an apply would change anything: the question asked before each write."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

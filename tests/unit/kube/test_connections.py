@@ -1,7 +1,5 @@
 """How connections to the API server are opened and kept."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Leadership: one acts, the others wait, and who can't renew stops in time."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """A socket to a pod, through an API server's WebSocket."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """What is done after the operator was uninstalled, in whatever order things went."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.objects import KINDS, Key

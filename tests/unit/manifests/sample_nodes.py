@@ -1,7 +1,5 @@
 """Sample nodes and listeners, and the StatefulSets that Sluice builds for them."""
 
-from __future__ import annotations
-
 from sluice.api.body import MutableBody
 from sluice.api.cluster import Jvm, NodePool, PodTemplate, Role, Storage
 from sluice.api.listener import Listener, ListenerType

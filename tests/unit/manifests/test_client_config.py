@@ -1,7 +1,5 @@
 """The Secret of a User."""
 
-from __future__ import annotations
-
 import base64
 import json
 

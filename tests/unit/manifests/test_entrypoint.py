@@ -1,7 +1,5 @@
 """What the images' entrypoints make of their environment, and of a SIGTERM that comes early."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Objects of a cluster, compared with YAML that people have read. `UPDATE_GOLDEN=1 pytest …` writes it anew."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

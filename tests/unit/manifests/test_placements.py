@@ -1,7 +1,5 @@
 """The record of what a broker had."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.manifests.lost_broker_replica_records import placements_record, recorded_broker, recorded_placements

@@ -1,7 +1,5 @@
 """What of the user's a pod can't start without."""
 
-from __future__ import annotations
-
 from sluice.api.pods import PodTemplate
 from sluice.manifests.pods import PodDependency, needs_of
 from tests.support.pod_templates import FULL

@@ -1,7 +1,5 @@
 """What users add to pods, beside what Sluice has there itself."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What a running replay consists of in Kubernetes."""
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What a node was before is kept with what it is."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

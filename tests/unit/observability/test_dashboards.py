@@ -1,7 +1,5 @@
 """The dashboards' files: as Grafana reads them, and with metrics that there are."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Events: said once, not too often, and never in the way."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Logs a machine can read, and answers for probes."""
 
-from __future__ import annotations
-
 import json
 import logging
 import sys

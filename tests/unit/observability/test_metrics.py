@@ -1,7 +1,5 @@
 """Metrics: series come and go with what they speak of."""
 
-from __future__ import annotations
-
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import generate_latest
 

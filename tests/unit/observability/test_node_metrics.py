@@ -1,7 +1,5 @@
 """What a node counts of itself, read from the page that it serves."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.observability.http_pages import FetchError

@@ -1,7 +1,5 @@
 """What answers of a Prometheus, and of what is none, are taken for."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """The reference page of the metrics has what an operator really serves."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

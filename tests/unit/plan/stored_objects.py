@@ -1,7 +1,5 @@
 """Objects as the API server returns them."""
 
-from __future__ import annotations
-
 import datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Maintenance windows: when they are open, in whose time, and what is no window."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

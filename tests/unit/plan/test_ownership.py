@@ -1,7 +1,5 @@
 """Whose a name in Kafka is."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What Sluice would change in a read-only Kafka is told in words."""
 
-from __future__ import annotations
-
 from sluice.api.reasons import Reason
 from sluice.api.topic import TopicSpec
 from sluice.plan.kafka_types import AclBinding, Broker, ConfigValue, PartitionDescription, TopicDescription

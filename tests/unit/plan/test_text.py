@@ -1,7 +1,5 @@
 """Sentences with numbers read as people write them, also for one."""
 
-from __future__ import annotations
-
 from sluice.plan.text import (
     describe_bytes,
     format_count,

@@ -1,7 +1,5 @@
 """A number is taken for a time only where it is a likely one."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Draws Avro schemas, changes of them, and values, from a seed. SLUICE_TEST_SCHEMAS sets how many pairs are drawn."""
 
-from __future__ import annotations
-
 import copy
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Short ways to write Avro records, enums and logical types."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

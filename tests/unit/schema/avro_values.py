@@ -1,7 +1,5 @@
 """Sample Avro schemas, and values that fastavro encodes and Sluice reads."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 from io import BytesIO

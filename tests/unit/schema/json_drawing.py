@@ -1,7 +1,5 @@
 """Draw random JSON Schemas and values."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Draw random pairs of Protobuf messages, and compile them."""
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """Avro values by their schema, against an encoder and a reader that aren't ours, and against bytes nobody meant."""
 
-from __future__ import annotations
-
 import struct
 import tracemalloc
 from collections.abc import Callable

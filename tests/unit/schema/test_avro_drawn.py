@@ -1,7 +1,5 @@
 """Drawn versions of Avro schemas, and damaged values, with fastavro as the judge."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter

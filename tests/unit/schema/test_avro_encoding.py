@@ -1,7 +1,5 @@
 """Results of expressions, written in an Avro schema: exactly, or not at all."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which Avro schemas can be judged by, and what is said of those that can't."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

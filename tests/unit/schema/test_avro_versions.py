@@ -1,7 +1,5 @@
 """Avro values of one version read with another, and what a comparison says of the change."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

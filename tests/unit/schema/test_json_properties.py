@@ -1,7 +1,5 @@
 """Drawn JSON Schemas, changes and values, with the real validator as the judge. SLUICE_TEST_SCHEMAS draws more."""
 
-from __future__ import annotations
-
 import copy
 import json
 import os

@@ -1,7 +1,5 @@
 """JSON Schemas: imports, messages that name the cause, conversion, and the comparison of versions."""
 
-from __future__ import annotations
-
 import json
 import sys
 from datetime import UTC, datetime

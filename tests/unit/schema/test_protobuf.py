@@ -1,7 +1,5 @@
 """Protobuf schemas: compiling, what expressions see, conversion, and the comparison of versions."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from base64 import b64decode, b64encode

@@ -1,7 +1,5 @@
 """Drawn Protobuf messages, changes and values, with Google's library as the judge. SLUICE_TEST_SCHEMAS draws more."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from random import Random

@@ -1,7 +1,5 @@
 """Schemas: one that isn't is told with its place; values are told why they are invalid, and without their content."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """A worker that reads an archive, and goes on in the live log: each record once and in order, or a sentence why not."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Bookmarks: a worker commits with its position where chosen offsets of the source are in the target."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

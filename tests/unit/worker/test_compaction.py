@@ -1,7 +1,5 @@
 """Whether a compacted source that knows less than was read of it has lost something."""
 
-from __future__ import annotations
-
 import struct
 from types import SimpleNamespace
 from unittest.mock import AsyncMock

@@ -1,7 +1,5 @@
 """What a dry run finds in a few batches, in a process of its own."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

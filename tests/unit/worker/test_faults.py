@@ -1,7 +1,5 @@
 """The worker against a Kafka that loses, refuses and moves on order: each record is written once, whatever happens."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

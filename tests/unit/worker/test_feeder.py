@@ -1,7 +1,5 @@
 """Fetching ahead for partitions that keep a rhythm: one that waits for hours is in nobody's way."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What operator and workers tell each other: plan, positions, ledger, credentials."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime

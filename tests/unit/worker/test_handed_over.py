@@ -1,7 +1,5 @@
 """A worker whose partitions may be another's: it goes on only from what is its own."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.kafka.record_errors import DoubtError, FencedError

@@ -1,7 +1,5 @@
 """What is chosen to be sent to a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """The beginning of a session, where the source or the target is the slower one to answer."""
 
-from __future__ import annotations
-
 import time
 from types import SimpleNamespace
 

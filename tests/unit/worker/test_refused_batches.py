@@ -1,7 +1,5 @@
 """Batches that the target refuses."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulation.kafka import NewRecord

@@ -1,7 +1,5 @@
 """When a worker tries again, and when it gives up."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """A worker that is asked to stop."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

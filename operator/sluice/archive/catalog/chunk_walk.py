@@ -1,7 +1,5 @@
 """Goes through an archive's commits to find the chunks of chosen offset ranges (*runs*), in reading order."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Container, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The archived topics that Kafka has compacted, and the offsets at which a replay may therefore miss tombstones."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple

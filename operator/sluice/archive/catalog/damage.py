@@ -1,7 +1,5 @@
 """The state of damaged copies: which offsets have another copy, which the writer can copy again, and which are lost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final

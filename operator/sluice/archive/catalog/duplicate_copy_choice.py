@@ -27,8 +27,6 @@ contains it. These choices are part of the format (``docs/reference/archive-form
 ``harness/archive_checks/independent_reader.py`` implements them a second time.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

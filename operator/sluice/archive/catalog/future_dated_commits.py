@@ -1,7 +1,5 @@
 """Finds archive commits by their age, even if a wrong clock has dated some commits in the future."""
 
-from __future__ import annotations
-
 from contextlib import aclosing
 
 from sluice.archive.catalog.offsets_and_chunks import Catalog

@@ -18,8 +18,6 @@ In a compacted topic, a later base is missing whatever compaction has removed si
 restore point as not exact.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from sluice.archive.errors import DamagedArchiveError

@@ -4,8 +4,6 @@ The writer stores a commit after its packs and keys, and the operator stores an 
 copy may receive these objects in any order. `plan.archive.incomplete_archives` has the confirmations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import aclosing
 from typing import Final, NamedTuple

@@ -18,8 +18,6 @@ The daily expiry (`engine.archive.expiry`) calls two functions, and stores the r
 A topic always keeps all commits from some number on, never single commits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import aclosing
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The catalog: which offsets an archive has, and in which chunks, with all amendments applied."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing

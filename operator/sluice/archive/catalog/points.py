@@ -16,8 +16,6 @@ day 27, which doesn't contain the value. No offset is missing, but the key is.
 the Archive's status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The chunks in lost or damaged packs, listings and commits, which a Job that rewrites days can't read."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import aclosing
 from dataclasses import dataclass, field

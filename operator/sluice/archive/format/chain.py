@@ -12,8 +12,6 @@ or forget an erasure. So the search also looks beyond missing links, and `Commit
 with the highest commit that an amendment or a summary refers to.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Awaitable, Callable, Container, Mapping

@@ -1,7 +1,5 @@
 """Reads ranges of commits through their summaries, with a cache of bounded size, and writes the summaries."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict
 from collections.abc import AsyncGenerator, Callable, Container, Iterable

@@ -5,8 +5,6 @@ Both consist of rows of numbers, which refer to topics, encryption keys and pack
 The functions that decode raise Python's own errors for malformed input; call them within `sealing.parsing`.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Container, Hashable, Iterable, Mapping
 from itertools import chain

@@ -3,8 +3,6 @@
 Each archive generation has its own chain. Nothing else refers to these objects, so earlier releases ignore them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Packs: chunks of many partitions in one object, each encrypted on its own so that a range of bytes can be read."""
 
-from __future__ import annotations
-
 import mmap
 import os
 from collections.abc import Mapping, Sequence

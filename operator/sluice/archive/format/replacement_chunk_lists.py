@@ -3,8 +3,6 @@
 A listing is ordered by archive commit, and divided into pages.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from bisect import bisect_left, bisect_right

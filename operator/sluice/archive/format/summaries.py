@@ -11,8 +11,6 @@ interruption has a single run of first copies, however many commits there are. R
 Summaries contain nothing that isn't in the commits, so a missing or damaged one is replaced by reading its parts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """The values that are needed to open an archive: its bucket, the bucket's credentials and the root key."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field

@@ -1,7 +1,5 @@
 """The contents of a keyring, their JSON, and the changes to them. `Keyrings` stores them."""
 
-from __future__ import annotations
-
 import base64
 import json
 import secrets

@@ -8,8 +8,6 @@ however slow, can add a keyring that counts under an older one, and the older ve
 A keyring stays under the version of its predecessor or of the index, so a newer version isn't needed until `rewrap`.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

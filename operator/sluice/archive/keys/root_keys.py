@@ -1,7 +1,5 @@
 """Root keys, which wrap the data keys of keyrings: in a Secret, or in the transit engine of Vault or OpenBao."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -3,8 +3,6 @@
 Packs aren't stored in this way.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from collections.abc import Iterator, Mapping

@@ -5,8 +5,6 @@ keeps it so. Such an object can't be told from a real one that is damaged, and a
 So readers leave it out only if the user names it.
 """
 
-from __future__ import annotations
-
 import builtins
 import re
 from collections.abc import Collection, Iterable

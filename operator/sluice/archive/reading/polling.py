@@ -5,8 +5,6 @@ number is free, nothing has changed. The only exception is an object that was hi
 `Catalog.refresh` finds those, so call it from time to time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 

@@ -3,8 +3,6 @@
 A grant covers the next part of the workers' ranges, and is the only access to the archive that they get.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from base64 import b64decode, b64encode

@@ -1,7 +1,5 @@
 """Reads many chunks as they were stored, with one request for adjacent chunks and several requests in advance."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterable, Sequence

@@ -3,8 +3,6 @@
 A tail isn't written again when its day is. So it can only be read until its encryption key is destroyed.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
 from dataclasses import replace

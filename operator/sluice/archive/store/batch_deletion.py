@@ -1,7 +1,5 @@
 """Lists folders of any size a page at a time, and deletes objects in batches."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Final

@@ -3,8 +3,6 @@
 The reading tests send the same kinds of requests as restores and replays.
 """
 
-from __future__ import annotations
-
 import secrets
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ The libraries repeat every failed request a few times within a second. More atte
 of a wrong endpoint, so only a busy service gets the longer pauses.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Coroutine

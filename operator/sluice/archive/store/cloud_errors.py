@@ -4,8 +4,6 @@ obstore reports a failure only as text, so the status and the code are extracted
 quoted, because it can contain signatures and the ids of keys.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

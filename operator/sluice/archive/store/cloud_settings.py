@@ -1,7 +1,5 @@
 """Builds obstore's settings for a bucket from its address, the keys of a Secret and the environment."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 The libraries' errors quote requests and answers, with signatures and ids of keys. So none is passed on or chained.
 """
 
-from __future__ import annotations
-
 import asyncio
 import builtins
 import os

@@ -1,7 +1,5 @@
 """The object ``archive.json``, which marks a prefix as an archive and specifies its format. It isn't secret."""
 
-from __future__ import annotations
-
 import json
 import re
 import secrets

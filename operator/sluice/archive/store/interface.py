@@ -3,8 +3,6 @@
 Every call may raise ``BucketUnreachableError`` or ``BucketRefusedError``.
 """
 
-from __future__ import annotations
-
 import builtins
 import ssl
 import time

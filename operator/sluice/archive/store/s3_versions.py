@@ -8,8 +8,6 @@ Stores differ in what a marker may be, and in what it saves:
 - SeaweedFS sorts ``a.0`` before ``a`` when it chooses the entries of a page.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Collection
 from itertools import groupby

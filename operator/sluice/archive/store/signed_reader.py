@@ -3,8 +3,6 @@
 Error messages leave out a URL's query string, because it contains the signature.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from datetime import datetime

@@ -4,8 +4,6 @@ obstore doesn't report the progress of an upload, and its own timeouts are the s
 Sluice would either cut off each large upload on a slow network, or wait very long for a server that hangs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator

@@ -4,8 +4,6 @@ Deleting is a generator that yields after each few requests, so that the operato
 deleted is gone, so after a restart it continues by itself; `expired_packs` notes the days whose packs stay.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import AsyncGenerator
 from contextlib import aclosing

@@ -4,8 +4,6 @@ To find these, it has to read the day's commits. So it notes why each day's pack
 only when that has changed. A hold then costs one day's commits each day, however old it is.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import AsyncGenerator, Collection, Iterable, Sequence

@@ -4,8 +4,6 @@ A writer locks all its commits for the same time, so one commit of each writer i
 after it was written, because a hold may extend its lock later for the sake of other topics.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

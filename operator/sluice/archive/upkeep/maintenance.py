@@ -1,7 +1,5 @@
 """The tasks of an Archive's maintenance Jobs, which read many records."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final

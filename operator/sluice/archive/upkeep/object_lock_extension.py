@@ -3,8 +3,6 @@
 Each call locks a few hundred objects.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection
 from contextlib import aclosing

@@ -1,7 +1,5 @@
 """Finds and reads an archive's oldest packs, which a lifecycle rule of the bucket would delete or move first."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Sequence
 from contextlib import aclosing

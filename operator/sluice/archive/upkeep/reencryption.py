@@ -9,8 +9,6 @@ A day with an unreadable object keeps its old keys, since the object may be put 
 readers have another copy, or if the object is in the argument ``allow_missing``.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable, Collection, Iterator, Mapping
 from contextlib import aclosing
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ killed anywhere. A copy is deleted only once its key has left the keyrings. That
 running Job has written but not named yet.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import AsyncGenerator, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import aclosing, suppress

@@ -4,8 +4,6 @@ That can take days, and nothing waits for it. The operator adds an amendment bef
 so a finding counts only if the archive has no new amendment afterwards.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress

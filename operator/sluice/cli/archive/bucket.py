@@ -1,7 +1,5 @@
 """Opens and verifies an archive by its URL, with neither Kubernetes nor Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import os

@@ -1,7 +1,5 @@
 """Arguments and help of ``kubectl sluice archive …``. Each command imports its code when it runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Annotated, NamedTuple
 

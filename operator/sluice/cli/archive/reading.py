@@ -1,7 +1,5 @@
 """``sluice archive read``: an archive's topics, restore points or records, for people or as lines of JSON."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque

@@ -3,8 +3,6 @@
 The command doesn't change any spec.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import os

@@ -1,7 +1,5 @@
 """``archive show`` and ``verify`` of an Archive, through its status and annotations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final

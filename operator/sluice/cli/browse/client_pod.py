@@ -1,7 +1,5 @@
 """``kubectl sluice client``: starts a pod with a User's Secret, has ``kubectl exec`` enter it, and deletes it."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import shutil

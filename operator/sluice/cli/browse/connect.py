@@ -1,7 +1,5 @@
 """The connection of a command to Kafka, by its flags."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Decodes the records that ``topic tail`` and ``topic get`` print."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """The table of groups in ``group list``, ``topic show`` and ``status``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from sluice.cli.printing import format_table

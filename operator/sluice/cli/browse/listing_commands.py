@@ -1,7 +1,5 @@
 """The commands that show what is there: ``status``, and ``list`` and ``show`` of topics, groups and Users."""
 
-from __future__ import annotations
-
 from typing import Annotated
 from urllib.parse import quote, unquote
 

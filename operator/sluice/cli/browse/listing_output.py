@@ -1,7 +1,5 @@
 """``topic list``, ``topic show`` and ``group list`` as text for people."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

@@ -3,8 +3,6 @@
 The listing uses a User's Kafka session if one can be opened, and otherwise only the Kubernetes objects.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack

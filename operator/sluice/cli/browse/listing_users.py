@@ -1,7 +1,5 @@
 """``user list`` and ``user show``, which need only Kubernetes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 

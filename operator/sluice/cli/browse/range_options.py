@@ -1,7 +1,5 @@
 """The flags with which ``topic tail`` and ``topic search`` choose a part of a topic."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated

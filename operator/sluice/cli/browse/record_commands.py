@@ -1,7 +1,5 @@
 """The commands ``topic tail``, ``topic get`` and ``topic produce``."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated, Final

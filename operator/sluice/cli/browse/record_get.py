@@ -1,7 +1,5 @@
 """``topic get``: print the one record at a partition and offset."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Print records: a line each for people, JSON lines, or YAML documents."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """``topic produce``: write a record for each line."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -1,7 +1,5 @@
 """``topic tail``: print a topic's last records, and follow it."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass

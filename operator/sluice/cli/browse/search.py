@@ -1,7 +1,5 @@
 """``topic search``: records on standard output; progress, notes and the replay's command on standard error."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import AsyncGenerator, Sequence

@@ -1,7 +1,5 @@
 """``topic timeline``: reads a timeline once or again and again, and prints it."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A timeline as text, without colours: bars, an axis of time, and two lines for each mark."""
 
-from __future__ import annotations
-
 import math
 import textwrap
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """``-w``: a view that is redrawn on a terminal, and appended to a pipe whenever it changes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The data for the dashboard's page of a group: the result of ``group show``, the group's object and its topics."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 

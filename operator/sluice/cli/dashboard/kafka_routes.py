@@ -1,7 +1,5 @@
 """Topics, groups and records in the dashboard, read by the functions that the commands use."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, aclosing, asynccontextmanager, suppress

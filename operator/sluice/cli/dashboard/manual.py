@@ -3,8 +3,6 @@
 The package has a generated copy of them: the page loads nothing from elsewhere, and they must be of this release.
 """
 
-from __future__ import annotations
-
 import json
 from functools import cache
 from importlib.resources import files as package_files

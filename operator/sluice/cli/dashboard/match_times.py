@@ -1,7 +1,5 @@
 """The times of a search's matches, counted in a bounded number of cells, for the page to mark on the timeline."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The dashboard's choice of namespace and cluster, and its overview. Both need only Kubernetes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

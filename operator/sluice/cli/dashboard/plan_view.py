@@ -1,7 +1,5 @@
 """A replay's plan for the page: the description that ``replay plan`` prints, with its warnings and its estimate."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

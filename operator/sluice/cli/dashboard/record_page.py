@@ -3,8 +3,6 @@
 If the offset contains no record, the data includes the position of the next record.
 """
 
-from __future__ import annotations
-
 from contextlib import aclosing
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The Redrive of a group's waiting dead letters, built and judged by the functions of ``group redrive``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

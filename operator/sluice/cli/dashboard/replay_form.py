@@ -1,7 +1,5 @@
 """The fields that the page sends, and the ReplayJob that they stand for."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Replays in the dashboard: their list and their plans, and the requests that plan, start, approve and stop one."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

@@ -1,7 +1,5 @@
 """Restricts the dashboard's server to requests from its own page, with the token that was created at startup."""
 
-from __future__ import annotations
-
 import hmac
 from typing import Final
 

@@ -3,8 +3,6 @@
 Large integers remain exact in JavaScript, and each error states its cause and the solution.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The dashboard's server: it listens on loopback, and serves the page's files and what the page asks for."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import signal

@@ -1,7 +1,5 @@
 """Sessions and schemas that the page's requests share, so that a refresh needs no new connections."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Hashable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager

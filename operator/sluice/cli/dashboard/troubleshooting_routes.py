@@ -1,7 +1,5 @@
 """The dashboard's routes for one object: its problems, conditions and Events, with the manual's advice on them."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any, Final
 

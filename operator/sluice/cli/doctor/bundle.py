@@ -1,7 +1,5 @@
 """``sluice doctor --bundle``: a support archive with objects, Events, logs and findings, without secrets."""
 
-from __future__ import annotations
-
 import io
 import os
 import tarfile

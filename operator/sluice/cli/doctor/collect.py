@@ -1,7 +1,5 @@
 """Collection of the doctor's data on a cluster: with the caller's permissions, and from Kubernetes only."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from collections.abc import Mapping, Sequence

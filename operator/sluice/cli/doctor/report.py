@@ -1,7 +1,5 @@
 """``sluice doctor``: what is wrong with a cluster, since when, what it blocks, and the next command."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace

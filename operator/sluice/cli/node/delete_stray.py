@@ -1,7 +1,5 @@
 """``kubectl sluice node delete-stray``: requests the deletion of stray folders, and follows it in the status."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from sluice.api.cluster import Role

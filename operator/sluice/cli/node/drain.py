@@ -1,7 +1,5 @@
 """``kubectl sluice node drain`` and ``undrain``: add a broker's id to the drain annotation, or remove it from there."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

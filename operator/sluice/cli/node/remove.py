@@ -1,7 +1,5 @@
 """``kubectl sluice node remove``: drains a broker, and prints the change of the spec that removes it."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

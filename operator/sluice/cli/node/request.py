@@ -1,7 +1,5 @@
 """The steps that all ``node`` commands share: finding the node, annotating its cluster, and following the status."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 import time

@@ -1,7 +1,5 @@
 """``kubectl sluice node restart``: requests the restart of one node by an annotation, and follows it in the status."""
 
-from __future__ import annotations
-
 from sluice.api.cluster_status import NodeStatus
 from sluice.api.node_restart import RESTART_ANNOTATION, RESTART_BY, NodeRestartState, RequestedRestart, parse_restart
 from sluice.api.objects import Cluster

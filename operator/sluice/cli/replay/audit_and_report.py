@@ -4,8 +4,6 @@ The audit log is a topic: reading it takes Kafka credentials, and access to the 
 is built from the ReplayJob's status and its remaining Events.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shlex

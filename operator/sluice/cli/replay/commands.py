@@ -1,7 +1,5 @@
 """The commands ``kubectl sluice replay …`` and ``kubectl sluice audit``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Annotated
 

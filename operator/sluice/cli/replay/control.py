@@ -4,8 +4,6 @@ An act is an annotation with a new token, under a field manager of its own, so a
 The annotation is merged rather than applied, because applying one annotation would remove the others.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import typer

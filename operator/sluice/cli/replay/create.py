@@ -1,7 +1,5 @@
 """The ReplayJob that ``sluice replay create`` builds from its flags."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The help of ``replay create``, which has too many flags for a single list."""
 
-from __future__ import annotations
-
 from sluice.cli.option_groups import CommandWithOptionGroups
 
 

@@ -1,7 +1,5 @@
 """Creation of a ReplayJob in place of a dry run with the same name, so that a preview needs no cleanup."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The records that a replay's expression couldn't evaluate: an example of each cause, and the command to list them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from sluice.api.choices import DeadLetterFormat, ExpressionProblem, Framing

@@ -3,8 +3,6 @@
 The names of fields and values are part of the API, so this works whatever sentence they are in.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """``replay list``: the ReplayJobs of a namespace, with what each has done and who requested it."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from sluice.api.base import API_VERSION, REQUESTED_BY

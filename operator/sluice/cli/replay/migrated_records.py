@@ -3,8 +3,6 @@
 The command reads them with the person's own User and migrates them here, so their contents never reach Kubernetes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from dataclasses import asdict, replace

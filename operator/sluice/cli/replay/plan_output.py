@@ -1,7 +1,5 @@
 """Output of ``sluice replay plan``: a replay's frozen plan, and the estimate of a dry run."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ Offsets are in Kafka, which this command may not reach. The operator reaches it:
 shows what a replay would do.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

@@ -1,7 +1,5 @@
 """Prints the commands that retry a ReplayJob, for a user who has no manifest to delete and apply again."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.base import ConditionType

@@ -1,7 +1,5 @@
 """The topics and partitions of a Rewind, as people type them in ``--topic`` and ``--to``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, Final

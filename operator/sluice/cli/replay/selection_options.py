@@ -1,7 +1,5 @@
 """The flags that select records, in ``replay create`` and ``topic search`` alike."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

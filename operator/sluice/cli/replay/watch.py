@@ -1,7 +1,5 @@
 """``sluice replay watch``: follow a replay, with its progress on standard error and its result on standard output."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 from typing import Final

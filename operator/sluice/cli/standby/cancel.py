@@ -1,7 +1,5 @@
 """``kubectl sluice standby cancel``: withdraws a promotion on the standby, or cancels a switchover on the primary."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.objects import Archive, Cluster

@@ -1,7 +1,5 @@
 """The commands ``kubectl sluice standby …`` with their arguments and help. Each imports its code when it runs."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 import typer

@@ -1,7 +1,5 @@
 """The parts of MessagingClusters and Archives that all ``standby`` commands read and change."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """``kubectl sluice standby switchover`` and ``failover``: set ``spec.restoreFrom.promote``, and follow the status."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """``kubectl sluice standby show``: the state of a standby, of a primary, or of a previous primary."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime

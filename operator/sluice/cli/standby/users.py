@@ -1,7 +1,5 @@
 """Waits for the ACLs of a promoted cluster's Users, because some producers don't recover from starting too early."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Mapping

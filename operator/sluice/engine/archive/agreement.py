@@ -1,7 +1,5 @@
 """Reads the handover agreement of the newest archive generation, which decides who may start the next one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.archive.errors import NameTakenError

@@ -1,7 +1,5 @@
 """An Archive's first steps: open the bucket, connect to Kafka, and decide whether the Archive may write there."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.objects import Archive, cluster_key

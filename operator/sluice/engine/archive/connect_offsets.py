@@ -1,7 +1,5 @@
 """Looks for Kafka Connect's offsets topics that an Archive doesn't list. Kafka has no mark for such a topic."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Iterator
 from contextlib import suppress

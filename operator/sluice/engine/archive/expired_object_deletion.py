@@ -1,7 +1,5 @@
 """Deletes an archive's expired objects, for a limited time in each reconciliation."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from dataclasses import dataclass, replace

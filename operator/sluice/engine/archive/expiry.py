@@ -1,7 +1,5 @@
 """The step of an archive's retention: its daily expiry, and the deletion of what has expired."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime

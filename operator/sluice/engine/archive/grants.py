@@ -3,8 +3,6 @@
 This module also stops all workers that read the archive when an Erasure requires that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace

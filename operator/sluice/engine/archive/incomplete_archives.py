@@ -5,8 +5,6 @@ could never be restored. The check relies on the bucket and on the restore's res
 outcome after the Archive object was applied again.
 """
 
-from __future__ import annotations
-
 from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.archive.step_values import ArchiveScan

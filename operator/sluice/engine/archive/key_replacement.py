@@ -1,7 +1,5 @@
 """The steps that re-encrypt archived records after an erasure or a key leak, and destroy the old encryption keys."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

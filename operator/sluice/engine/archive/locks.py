@@ -1,7 +1,5 @@
 """The step that extends an archive's locks. Its progress is in ``status.locks``, so a restart repeats nothing."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The step that notices when the bucket has been replaced with a copy that lacks the newest amendments."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from sluice.api.archive import CommitMark

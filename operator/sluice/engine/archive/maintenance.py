@@ -1,7 +1,5 @@
 """Jobs that run a task of `sluice.archive.upkeep.maintenance` with an Archive's bucket and root key."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

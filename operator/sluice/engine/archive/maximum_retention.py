@@ -1,7 +1,5 @@
 """The step that keeps an archive within the ``atMost`` of its topics' retention classes."""
 
-from __future__ import annotations
-
 from sluice.api.duration import milliseconds
 from sluice.api.objects import key_of
 from sluice.api.reasons import Reason

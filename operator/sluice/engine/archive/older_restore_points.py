@@ -1,7 +1,5 @@
 """Reports how far back the older restore points are complete and exact, and finds the commits that they need."""
 
-from __future__ import annotations
-
 from sluice.api.objects import Key
 from sluice.archive.catalog.needed_commits import find_needed_commits
 from sluice.archive.catalog.points import PointSpans, assess_points

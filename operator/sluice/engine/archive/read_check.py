@@ -1,7 +1,5 @@
 """Tests that an archive can be read in the ways of a restore and of a replay, long before either is needed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The Archive reconciler: its list of steps, and the handling of deleted Archives."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The step that follows the damage which a verification has recorded, until the writer has repaired it."""
 
-from __future__ import annotations
-
 from sluice.api.base import ConditionType
 from sluice.api.objects import find_condition
 from sluice.api.reasons import Reason

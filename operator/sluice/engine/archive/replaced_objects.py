@@ -1,7 +1,5 @@
 """The step that cleans up after Erasures and replaced keys, so that an archive doesn't grow by a copy each night."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

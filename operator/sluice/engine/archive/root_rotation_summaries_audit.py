@@ -1,7 +1,5 @@
 """Three routine steps of an Archive: rotate the root key, summarize new commits, and write to the audit log."""
 
-from __future__ import annotations
-
 from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.step_values import ArchiveScan

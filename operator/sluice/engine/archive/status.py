@@ -1,7 +1,5 @@
 """The status and the metric of an Archive."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from typing import Final

@@ -3,8 +3,6 @@
 Without this test, an archive might not send these requests for months.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final

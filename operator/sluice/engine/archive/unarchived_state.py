@@ -1,7 +1,5 @@
 """The step that finds Kafka Streams applications whose input is archived, but whose internal topics aren't."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from dataclasses import replace

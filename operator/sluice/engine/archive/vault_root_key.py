@@ -4,8 +4,6 @@ No keyring moves to a version before the audit log, an Event and the status have
 and when, is in the index keyring, so it survives a restart and the loss of the status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Verifications of an archive, on its schedule and on request."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The writer of an Archive: its topics, keys, credentials and Job, for as long as the Archive may write."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads the listeners, advertised addresses and controller addresses that the Kafka nodes currently run with."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from typing import Final

@@ -4,8 +4,6 @@ The brokers' certificates include the names from the moment that they are listed
 that are no longer needed, before it creates any node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """CAs and node certificates of a cluster: created once, and adopted if they exist."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The CA of Users' certificates. A new CA takes over only when every node trusts it, so no client is refused."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The step of a cluster's reconciliation that checks whether the cluster is closed for a standby."""
 
-from __future__ import annotations
-
 import logging
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Voters of a cluster's KRaft quorum: new controllers are added and old ones removed, one at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ No data has the MessagingCluster as owner: Kubernetes would delete owned objects
 ``deletionPolicy: Delete``, the operator deletes the data itself while its finalizer keeps the MessagingCluster.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from datetime import datetime

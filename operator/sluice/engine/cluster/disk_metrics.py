@@ -1,7 +1,5 @@
 """Disk metrics that brokers report: the lag of replicas, and the time until a disk is full."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Collection, Mapping, Sequence

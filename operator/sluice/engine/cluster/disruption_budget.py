@@ -8,8 +8,6 @@ reconciliation checks the in-sync replicas, and writes the budget that `sluice.p
 on.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Finds the Kafka nodes on Kubernetes nodes that are possibly being drained, and pauses a rolling restart for them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Applies the dynamic settings that are the defaults of all brokers, which Kafka changes without a restart."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Collection, Mapping, Sequence

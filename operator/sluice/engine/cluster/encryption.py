@@ -1,7 +1,5 @@
 """Node pools that require encryption at rest. Nothing is asked of Kubernetes for clusters that have none."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ While the budget allows an eviction, anything that was read may be out of date a
 reads the pods again, before it takes a node down or allows other evictions.
 """
 
-from __future__ import annotations
-
 from sluice.api.body import labels_of, status_of
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, names, pdb_and_network_policies

@@ -1,7 +1,5 @@
 """Reconciles external clusters, whose status reports Kafka's reachability, its cluster id and the usable features."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Mapping

@@ -1,7 +1,5 @@
 """The identity of a cluster: created once, adopted if it exists, never overwritten."""
 
-from __future__ import annotations
-
 import secrets
 import uuid
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The part of a cluster's reconciliation that talks to Kafka: voters, settings, disks, elections and features."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from dataclasses import replace

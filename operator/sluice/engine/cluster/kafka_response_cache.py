@@ -1,7 +1,5 @@
 """Caches Kafka's large responses, so that the steps of a cluster's reconciliation request each only once."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from sluice.kafka.admin.client import KafkaAdmin

@@ -1,7 +1,5 @@
 """Writes ``spec.logging.levels`` where the nodes read them, and reports in a condition whether the nodes use them."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Reads the metrics of brokers that run but aren't ready, to see whether they are recovering their logs."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The NetworkPolicy of a cluster's nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from sluice.api.body import MutableBody

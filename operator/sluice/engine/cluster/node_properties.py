@@ -1,7 +1,5 @@
 """The ConfigMaps with a node's ``server.properties``. Only their thread counts change, and that restarts no node."""
 
-from __future__ import annotations
-
 from sluice.api.body import MutableBody, labels_of
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, node_files

@@ -1,7 +1,5 @@
 """Users' requests for single nodes: recording them in the status, the requested restart, and the audit entries."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

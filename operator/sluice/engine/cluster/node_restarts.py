@@ -1,7 +1,5 @@
 """The step of a cluster's reconciliation that restarts at most one node: for an upgrade, a certificate or a request."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Applies the Services, volumes and files of a cluster's nodes, and builds their StatefulSets. It restarts no node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ One object's problem stops only what depends on that object. So every write rais
 `ClusterObjects.attempt` together with the writes that rely on it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Iterator, Mapping
 from contextlib import contextmanager, suppress

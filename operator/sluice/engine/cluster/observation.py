@@ -3,8 +3,6 @@
 Later steps rely on this one: identity, keys, Services, volumes and files exist before a node that needs them.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import datetime
 

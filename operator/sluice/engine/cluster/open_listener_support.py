@@ -1,7 +1,5 @@
 """Asks every node whether it supports listeners without authentication, and reports the result in a condition."""
 
-from __future__ import annotations
-
 from sluice.api.base import Condition, ConditionType
 from sluice.api.objects import Cluster, has_true_condition
 from sluice.api.reasons import Reason

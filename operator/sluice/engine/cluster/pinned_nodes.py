@@ -1,7 +1,5 @@
 """Reports *pinned* nodes, which are running, but wouldn't return with their data after a restart or an eviction."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.reasons import Reason

@@ -5,8 +5,6 @@ A node that needs a missing object isn't restarted.
 Most of a template is passed on as it is, so only the API server can judge it: it is given a StatefulSet to try.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterable, Mapping, Sequence

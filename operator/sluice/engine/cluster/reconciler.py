@@ -1,7 +1,5 @@
 """Reconciler of MessagingClusters. `ClusterReconciler._reconcile_managed` is its table of contents."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The ``ErasuresComplete`` condition of a cluster that was a standby, and has opened with an erased key."""
 
-from __future__ import annotations
-
 import logging
 
 from sluice.api.base import Condition, ConditionType

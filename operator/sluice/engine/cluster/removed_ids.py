@@ -1,7 +1,5 @@
 """Accepts or refuses changes of the pools' ``removedIds``, and records the accepted ids in the status."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from sluice.api.node_requests import DRAIN_ANNOTATION

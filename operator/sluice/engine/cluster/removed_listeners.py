@@ -1,7 +1,5 @@
 """Services and routes of the listeners that have left the spec (see `plan.cluster.listeners.removed_listeners`)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

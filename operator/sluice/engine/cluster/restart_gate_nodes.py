@@ -1,7 +1,5 @@
 """Every node that the restart gate and the PodDisruptionBudget have to know, whether or not the spec still has it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta

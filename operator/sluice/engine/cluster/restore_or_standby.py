@@ -1,7 +1,5 @@
 """The choice between a restore and a standby, which share the table in `sluice.plan.restore.state_machine`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from sluice.api.objects import Key

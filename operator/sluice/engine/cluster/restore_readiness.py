@@ -1,7 +1,5 @@
 """Finds those problems of a cluster that have to delay its restore or its switchover. Other problems don't."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from sluice.api.objects import Cluster

@@ -3,8 +3,6 @@
 `sluice.plan.restore.state_machine` has the table of states, and `restore_or_standby` the step for each action.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import suppress

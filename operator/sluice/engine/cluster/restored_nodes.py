@@ -1,7 +1,5 @@
 """Nodes that a backup tool has restored into another namespace. They would join the original's quorum."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ An annotation stays after its request is done, and only the status records that.
 without the status. Last year's request to finalize would then rule out the way back from this week's upgrade.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The status of a cluster: its progress in words, its conditions, and when to reconcile it again."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Frozen values that the steps of a cluster's reconciliation pass on: nodes, answers of Kafka, decision, replicas."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

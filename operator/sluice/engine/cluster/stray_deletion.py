@@ -4,8 +4,6 @@ Each state is stored before its step, and the audit entry is written before the 
 die anywhere: its successor writes the same entry again, which readers drop, or deletes the folders that are left.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Lists each broker's stray folders through its supervisor, deletes those that may be deleted, and reports the rest."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection, Mapping, Sequence

@@ -4,8 +4,6 @@ These facts are the folder's topic, the topic's retention, and whether the live 
 batch.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from datetime import datetime
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """TLSRoutes of a cluster, made and removed with the Services that they lead to."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final

@@ -3,8 +3,6 @@
 Brokers never ask an issuer themselves, so they start and accept tokens while it is down.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import ssl

@@ -4,8 +4,6 @@ Argo CD deletes all objects of an Application at the same time, and the Kafka cl
 MessagingCluster, Sluice couldn't connect to it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final, NamedTuple
 

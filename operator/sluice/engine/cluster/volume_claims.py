@@ -1,7 +1,5 @@
 """The nodes' PersistentVolumeClaims as the spec asks for them. `volume_growth` expands them beyond that."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Expands the volumes of pools with ``storage.growTo``. Nothing is asked of Kubernetes for clusters that have none."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

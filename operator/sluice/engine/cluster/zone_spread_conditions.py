@@ -1,7 +1,5 @@
 """Reports ``QuorumSpread`` and ``PartitionsSpread`` while losing one zone or Kubernetes node could stop a cluster."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The claim outlives the StatefulSet and the MessagingCluster, and is part of ever
 the node runs, and PersistentVolumes and Nodes, which not every installation may read, are seldom needed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Carries out an erasure in the cluster's archives: search them, hide the key, and wait until its records are gone."""
 
-from __future__ import annotations
-
 import hmac
 import time
 from collections.abc import Iterator, Mapping

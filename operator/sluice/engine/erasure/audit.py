@@ -1,7 +1,5 @@
 """Writes an Erasure's audit entries, which name the record key by its HMAC only."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.base import REQUESTED_BY

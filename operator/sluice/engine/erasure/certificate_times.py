@@ -1,7 +1,5 @@
 """Caches when each Erasure's certificate was written, so that a cluster's audit log is read only once."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -3,8 +3,6 @@
 Each erasure keeps the previous values in its status from before the lowering until they are restored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from sluice.api.body import status_of

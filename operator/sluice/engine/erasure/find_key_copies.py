@@ -1,7 +1,5 @@
 """Finds where an erased key may have been copied to, from ReplayJobs, ConsumerGroups, audit logs and ledgers."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The record key to erase: read from its Secret in each reconciliation, shown only as an HMAC, deleted at the end."""
 
-from __future__ import annotations
-
 import hmac
 from dataclasses import dataclass, field
 

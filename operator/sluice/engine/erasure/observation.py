@@ -1,7 +1,5 @@
 """The state of an erasure's topic, according to Kafka and to other objects."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ A result is stored in the status first. Then the key's Secret is deleted, the se
 written to the audit log (the certificate). Only then does ``status.phase`` show the result.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Stops reporting an erased key that remained in an opened standby, once an Erasure has erased it there too."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.erasure import ErasurePhase, ErasurePlan

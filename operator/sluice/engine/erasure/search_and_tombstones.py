@@ -4,8 +4,6 @@ Batches are read as they are on disk, so records of aborted transactions count a
 several reconciliations. Its progress is in memory only: another process begins it again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence

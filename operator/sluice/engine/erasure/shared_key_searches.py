@@ -4,8 +4,6 @@ A search is only ever given batches that were fetched from its own replica, afte
 own position on. So it proves the same as if it had read them itself.
 """
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping

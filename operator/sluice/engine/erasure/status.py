@@ -1,7 +1,5 @@
 """Writes an Erasure's status, which names the record key by its HMAC only."""
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any
 

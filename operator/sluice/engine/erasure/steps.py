@@ -1,7 +1,5 @@
 """Carries out the steps of an erasure up to its result; `sluice.plan.erasure.steps` decides which one is due."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Finds stray folders of an erased topic, and unused volumes: neither compaction nor retention reaches these."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 

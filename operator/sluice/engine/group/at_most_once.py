@@ -1,7 +1,5 @@
 """Finds the ``AtMostOnce`` partitions in which a group that has lost its offsets must continue at the end."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

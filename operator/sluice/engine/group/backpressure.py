@@ -3,8 +3,6 @@
 It only writes the limits to the ConsumerGroup's status, from which the User reconciler derives the quotas.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace

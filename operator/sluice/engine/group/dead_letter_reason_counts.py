@@ -1,7 +1,5 @@
 """The number of waiting dead letters for each failure reason, which ``kubectl sluice group show`` requests."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import islice
 from typing import Final

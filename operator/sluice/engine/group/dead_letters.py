@@ -1,7 +1,5 @@
 """The step that measures the dead-letter topics of groups."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The offsets that deletion windows have saved in the ledger: reading them, and committing them again."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The step that records whether a group was created or adopted, and deletes it with its object if the spec says so."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Positions of groups of both types: committed offsets, or a share group's first unfinished offsets."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from sluice.api.capabilities import Capability

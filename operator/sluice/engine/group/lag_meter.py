@@ -3,8 +3,6 @@
 Further requests are sent only for offsets whose age is unknown.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

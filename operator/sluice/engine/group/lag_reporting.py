@@ -1,7 +1,5 @@
 """The steps that report lag: as metrics, against the objective and its error budget, and by partition on request."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from functools import lru_cache
 from typing import Final, Literal

@@ -1,7 +1,5 @@
 """Restores expired group offsets from snapshots, before start positions would be committed in their place."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The step that shows a group's members, their assignment, and stuck partitions."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass, field

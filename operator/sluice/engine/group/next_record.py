@@ -3,8 +3,6 @@
 The lag meter doesn't know that record exactly, because it merges batches with similar times across such gaps.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.engine.group.lag_meter import OPENED_RECORDS, REMOTE_WAIT_MS, split_sample

@@ -1,7 +1,5 @@
 """Scans a cluster's consumer groups: reads their committed offsets, commits start positions, and measures lag."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The step that keeps notices about a group's positions in its status, and reports losses as a condition."""
 
-from __future__ import annotations
-
 import logging
 
 from sluice.api.base import ConditionType

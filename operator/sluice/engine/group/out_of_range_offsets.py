@@ -1,7 +1,5 @@
 """Finds committed offsets that are out of range or in recreated topics, and moves idle groups back into range."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from dataclasses import replace

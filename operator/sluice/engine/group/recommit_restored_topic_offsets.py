@@ -3,8 +3,6 @@
 A window looks for expired offsets only every ten minutes, so a group's scan nearly always finds them first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from sluice.api.objects import Cluster, ConsumerGroup, DeletedTopic, Key

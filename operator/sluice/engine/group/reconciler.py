@@ -1,7 +1,5 @@
 """The ConsumerGroup reconciler: observes all due groups of a cluster with shared requests, then runs the steps."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

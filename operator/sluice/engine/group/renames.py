@@ -3,8 +3,6 @@
 The status contains the group's backpressure limits, and the topics in which the group has already started.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sluice.api.objects import ConsumerGroup, Key

@@ -1,7 +1,5 @@
 """Caches the topics and members of a cluster's groups. They seldom change, so each scan refreshes only a part."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """The step that keeps the configuration of share groups in Kafka as their specs say."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 

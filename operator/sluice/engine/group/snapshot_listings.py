@@ -1,7 +1,5 @@
 """Reads which snapshots Kafka has. A read goes through the whole topic, so it is rare, and serves many groups."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import date, datetime, timedelta
 from typing import Final

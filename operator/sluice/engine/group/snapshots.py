@@ -1,7 +1,5 @@
 """The step that takes snapshots, on a schedule and on request, and removes old ones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple

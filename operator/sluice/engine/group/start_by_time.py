@@ -1,7 +1,5 @@
 """The offsets at which a consumer group starts for a time: for ``startPosition`` and for Rewinds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Commits the start positions of consumer groups before their first members connect."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The status of a ConsumerGroup: its own fields, the condition ``Ready``, and the reports of the steps."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Mapping, Sequence

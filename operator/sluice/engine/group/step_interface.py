@@ -1,7 +1,5 @@
 """The steps of the ConsumerGroup reconciler: the scan that they get, and their base class."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The first waiting dead letter of a group in each partition, found in the ledger as ``group redrive`` finds it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Decides when to commit the offsets of the first waiting dead letters, so that the archive contains them."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """The audit entries of RetentionHolds: who held or released which topics, and why."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.base import REQUESTED_BY

@@ -3,8 +3,6 @@
 Deletions are refused while no operator runs, and no request waits for the operator.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

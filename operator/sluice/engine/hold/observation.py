@@ -1,7 +1,5 @@
 """The state in Kafka of held topics, and of the Deny ACLs that protect them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from collections.abc import Set as AbstractSet

@@ -1,7 +1,5 @@
 """Records in a hold's status that somebody has reset the ``cleanup.policy`` of its topics."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 from datetime import datetime

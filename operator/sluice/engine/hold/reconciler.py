@@ -1,7 +1,5 @@
 """The RetentionHold reconciler. All holds of a cluster are reconciled together: they share topics and ACLs."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Checks of a new RetentionHold against Kafka and other objects: when it is applied, and before its first step."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple

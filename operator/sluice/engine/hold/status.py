@@ -1,7 +1,5 @@
 """Writes the status of RetentionHolds."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

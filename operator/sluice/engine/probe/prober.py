@@ -1,7 +1,5 @@
 """The probe, which continuously times writing a record, reading it back and committing an offset on every broker."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

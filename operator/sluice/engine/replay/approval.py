@@ -1,7 +1,5 @@
 """Writes a replay's plan to the audit log and checks its approvals, before the replay changes anything."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from sluice.api.objects import ReplayJob

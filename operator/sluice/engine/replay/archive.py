@@ -3,8 +3,6 @@
 Functions that open the archive raise `ArchiveError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final

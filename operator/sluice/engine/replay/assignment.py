@@ -1,7 +1,5 @@
 """The work of a replay's workers: their assignment, their rate limits and their start positions."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Audit log entries of replays. Each fact is written before its effects, so that nothing happens unrecorded."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Cleanup after a replay: its workers, credentials, open transactions and object. Every step can be repeated."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from functools import partial

@@ -1,7 +1,5 @@
 """Connects to a replay's source and target cluster, and describes its workers for `sluice.engine.workers`."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial

@@ -3,8 +3,6 @@
 Kafka refuses the workers there. Where it doesn't, their copies would be deleted with the topic.
 """
 
-from __future__ import annotations
-
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay_plan import ReplayPlan

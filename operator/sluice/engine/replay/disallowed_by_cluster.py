@@ -3,8 +3,6 @@
 Their workers are stopped, and go on from their committed positions once the cluster allows them again.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -4,8 +4,6 @@ Its only effect is one write: the completed entry in the ledger. An operator tha
 nothing, and one that dies after it leaves only the status to be written.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

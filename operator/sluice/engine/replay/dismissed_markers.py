@@ -3,8 +3,6 @@
 Users can't select markers, so a dismissal gives them up together with the records.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from itertools import takewhile
 from typing import Final

@@ -1,7 +1,5 @@
 """Names and keys by which a replay's objects and its entry in the ledger are found, and its Events."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.objects import ReplayJob

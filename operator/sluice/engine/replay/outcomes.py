@@ -3,8 +3,6 @@
 An end is written to the ledger before it is reported. So no replay runs again, and the ledger overrules the status.
 """
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 from typing import Final

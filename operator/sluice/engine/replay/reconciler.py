@@ -4,8 +4,6 @@ Steps return reports, and only this module stores them, each before the next ste
 step. The next one finds in Kafka and Kubernetes what was done, and continues from there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from sluice.api.objects import InvalidSpecError, Key, ReplayJob, parse

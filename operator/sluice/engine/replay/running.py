@@ -1,7 +1,5 @@
 """The steps of a running replay: prepare its workers, read their progress, and notice when they have finished."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Mapping

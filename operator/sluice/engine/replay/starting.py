@@ -1,7 +1,5 @@
 """The steps of a Copy or a Redrive before its workers start: its plan is frozen in the ledger, approved and checked."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

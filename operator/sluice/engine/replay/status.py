@@ -3,8 +3,6 @@
 Errors aren't reports: the queue writes their conditions, as it does for every kind.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime
 

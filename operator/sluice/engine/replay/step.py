@@ -1,7 +1,5 @@
 """The interface of a step in the reconciliation of a Copy or a Redrive."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 

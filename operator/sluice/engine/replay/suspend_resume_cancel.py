@@ -4,8 +4,6 @@ The wanted state is written to the status before anything is done. From then on 
 towards that state, so the operator may stop after any step.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Mapping, Sequence
 from dataclasses import replace

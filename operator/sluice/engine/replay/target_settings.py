@@ -1,7 +1,5 @@
 """Reads the settings of target topics that workers follow: largest batch, compression and compaction."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The quota by which Kafka limits a replay's workers to ``spec.pace.bytesPerSecond``."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.choices import OnInvalid

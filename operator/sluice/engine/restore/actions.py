@@ -3,8 +3,6 @@
 Kafka has the record of the restore, and the status only shows it. The operator may die after any write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime

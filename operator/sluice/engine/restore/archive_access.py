@@ -1,7 +1,5 @@
 """The Secret with which a restore's workers open the archive. It has the root key, so it exists only while they run."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.objects import Archive, Key

@@ -1,7 +1,5 @@
 """Asks the brokers for the room on their disks, before a restore begins and while its workers write."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import timedelta
 

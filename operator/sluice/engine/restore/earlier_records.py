@@ -3,8 +3,6 @@
 The catalog's totals show whether there was any such loss, so an ordinary restore sends no request for this.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing
 from typing import Final

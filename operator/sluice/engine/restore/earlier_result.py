@@ -1,7 +1,5 @@
 """Recognizes a Kafka cluster that was emptied for a new restore or standby, but still stores the earlier result."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from sluice.api.restore import RestorePhase, RestoreStatus

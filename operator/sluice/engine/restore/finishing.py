@@ -3,8 +3,6 @@
 Each can be repeated. They also end an abandoned restore, which they never hold up for a refusal of Kafka's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The part of an incomplete archive that a restore can use, and the confirmations that this needs."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The steps before a restore writes: check that the cluster is unused, plan, and check confirmation and approvals."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace

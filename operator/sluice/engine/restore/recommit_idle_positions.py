@@ -1,7 +1,5 @@
 """Commits a restore's positions again while no worker commits them, because Kafka would let them expire."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from datetime import datetime, timedelta

@@ -3,8 +3,6 @@
 The result includes the missing offsets (*holes*), the size in bytes, and the offsets that were archived later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

@@ -5,8 +5,6 @@ have leaked together with them. The User reconciler then issues a new login. The
 the same revocation from ending that new login.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The values that the steps of a restore share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,7 +1,5 @@
 """Checks and creates a restore's topics with settings that keep all records, and applies their own settings last."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Records in the ledger of a restored or promoted cluster which dead letters were already handled."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The workers of a restore: their start positions, assignment, credentials, options and Job."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Reports that a replay, an erasure or a restore begins without the approvals that it needs."""
 
-from __future__ import annotations
-
 import logging
 
 from sluice.api.objects import AnyResource

@@ -1,7 +1,5 @@
 """Finds the holds on archived topics. They match by name, because an archive also contains deleted topics."""
 
-from __future__ import annotations
-
 from sluice.api.objects import Cluster, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.holds import all_held_topics, read_held_topics

@@ -1,7 +1,5 @@
 """Finds an Archive that still has records which Kafka has deleted, so that a warning can name it."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Mapping

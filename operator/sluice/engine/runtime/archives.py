@@ -1,7 +1,5 @@
 """Open archives, which all reconcilers share, and the conditions for their errors."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from base64 import b64decode

@@ -1,7 +1,5 @@
 """The service through which all reconcilers write to the audit log. They build entries for `Context.audit`."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Iterable, Sequence

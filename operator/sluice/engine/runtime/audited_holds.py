@@ -1,7 +1,5 @@
 """The RetentionHolds that are in force according to the audit log, which outlives their objects."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any, Final
 

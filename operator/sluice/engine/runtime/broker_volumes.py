@@ -1,7 +1,5 @@
 """Finds the volumes that contain a cluster's records, for its status and for Erasures."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

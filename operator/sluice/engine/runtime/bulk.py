@@ -1,7 +1,5 @@
 """Helpers that process many objects with limited concurrency, and keep each object's result or error apart."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Final

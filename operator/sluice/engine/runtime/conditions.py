@@ -1,7 +1,5 @@
 """Builds status conditions in the same way for all kinds, and writes a status only if it has changed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime

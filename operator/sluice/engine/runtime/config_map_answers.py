@@ -1,7 +1,5 @@
 """Answers a command's request in a ConfigMap. The command sends the request as an annotation of a MessagingCluster."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from typing import Any

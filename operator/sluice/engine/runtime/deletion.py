@@ -1,7 +1,5 @@
 """Finalization of deleted objects: clean up in Kafka, then remove the finalizer."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Collection, Sequence

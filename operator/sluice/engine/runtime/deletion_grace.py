@@ -3,8 +3,6 @@
 A waiting object occupies no worker. Its reconciliation ends with a `WaitingError`, and is repeated when the time is up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

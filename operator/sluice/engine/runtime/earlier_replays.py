@@ -1,7 +1,5 @@
 """Reads how far the replays in a ledger have copied, to plan new replays and to count waiting dead letters."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Collection, Mapping
 from contextlib import aclosing

@@ -1,7 +1,5 @@
 """The secret with which Sluice hashes erased keys. A plain hash of an e-mail address could be guessed."""
 
-from __future__ import annotations
-
 import base64
 import secrets
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Errors of reconcilers: those that a user must fix, and transient ones that are retried."""
 
-from __future__ import annotations
-
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 

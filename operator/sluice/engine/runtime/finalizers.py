@@ -1,7 +1,5 @@
 """Finalizers: set while an object has state in Kafka to clean up, and removed afterwards or if that is impossible."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 from typing import Any

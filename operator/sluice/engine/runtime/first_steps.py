@@ -1,7 +1,5 @@
 """The first steps of most reconcilers: read the due objects, find their cluster, check their names, and connect."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

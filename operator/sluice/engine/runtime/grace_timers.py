@@ -1,7 +1,5 @@
 """The time that is left of each deleted object's grace period, by the operator's monotonic clock."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from datetime import datetime

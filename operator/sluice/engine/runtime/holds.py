@@ -1,7 +1,5 @@
 """Holds and other overrides of topics, for reconcilers that would otherwise misread, change or delete them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.objects import Key

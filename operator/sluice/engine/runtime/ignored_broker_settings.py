@@ -1,7 +1,5 @@
 """Makes objects wait while a broker of their cluster ignores the cluster's settings."""
 
-from __future__ import annotations
-
 from sluice.api.objects import Cluster
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kafka.admin.client import KafkaAdmin

@@ -3,8 +3,6 @@
 So whoever imports needs neither a way to the brokers nor their credentials.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import logging

@@ -1,7 +1,5 @@
 """The operator's in-memory cache of Sluice's custom resources, like an informer's store."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping

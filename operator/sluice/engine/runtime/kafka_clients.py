@@ -1,7 +1,5 @@
 """Resolves a spec's cluster reference to an admin client, of which all reconcilers share one for each cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import logging

@@ -1,7 +1,5 @@
 """The labels of Kubernetes nodes. There may be thousands, so all clusters share one list, which is read seldom."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta

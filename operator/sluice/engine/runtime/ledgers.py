@@ -1,7 +1,5 @@
 """The ledgers of the clusters, each with the operator's copy of its replays."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 

@@ -1,7 +1,5 @@
 """The reconcile loop: takes due keys from the work queue, runs reconcilers, reports errors and schedules retries."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import logging

@@ -4,8 +4,6 @@ Everything else in a status remains: the records of what Sluice did, findings th
 that later decisions compare with, such as a topic's size or the result of the last verification.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Facts on a cluster's nodes that have to remain current even while the cluster isn't reconciled."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Detects CRDs from an earlier release, with which the API server would drop fields that this release writes."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The samples of each cluster's traffic. The cluster's reconciler takes them, and all who move replicas read them."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

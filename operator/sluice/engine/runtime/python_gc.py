@@ -1,7 +1,5 @@
 """Keeps Python's garbage collector from going through the imported modules again and again."""
 
-from __future__ import annotations
-
 import gc
 
 

@@ -5,8 +5,6 @@ usually one per kind and cluster. A lane's due keys are handed out as a batch, l
 a key runs twice at once.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import random

@@ -1,7 +1,5 @@
 """The interface of a reconciler, and its context."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime

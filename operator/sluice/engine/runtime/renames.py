@@ -4,8 +4,6 @@ The successor's reconciliation copies the status, because only it may write ther
 finalizer, and counts as if it weren't deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final

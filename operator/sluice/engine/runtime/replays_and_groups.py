@@ -1,7 +1,5 @@
 """Finds the replays and ConsumerGroups of one Kafka cluster, across all MessagingClusters that refer to it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """The one place where reconcilers learn whether a cluster's Kafka was restored, and which ids its topics had before."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from sluice.api.objects import Key

@@ -1,7 +1,5 @@
 """Periodic resync: compares the cached objects with the API server's lists, in case a watch has missed events."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import logging

@@ -1,7 +1,5 @@
 """The schemas of topics with all their versions, and the clusters' registries, which all reconcilers share."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64decode, b64encode
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence

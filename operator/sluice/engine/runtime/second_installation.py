@@ -4,8 +4,6 @@ Each release marks them once with its own name. If another mark replaces it whil
 the same namespace, and undo each other's work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Mapping

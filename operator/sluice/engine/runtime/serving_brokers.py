@@ -1,7 +1,5 @@
 """The brokers to query when one broker's response isn't enough, because it may not know the latest change yet."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sluice.kafka.admin.client import KafkaAdmin

@@ -1,7 +1,5 @@
 """Settings of the operator, from its environment."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -11,8 +11,6 @@ There are two sorts of steps:
 Either may return a `StepReport`. Reports are collected in the scan, for the one step that writes the status.
 """
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import logging

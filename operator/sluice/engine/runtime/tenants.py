@@ -1,7 +1,5 @@
 """Tenant rules, checked again by reconcilers: the webhook may have been down, or the rules may have changed since."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Logins by token at external clusters: each has one token, which is renewed while the cluster exists."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from functools import partial

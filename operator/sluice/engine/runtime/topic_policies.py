@@ -3,8 +3,6 @@
 Whoever reads or repeats records asks `find_policies`, or one of the functions that are built on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any, Final
 

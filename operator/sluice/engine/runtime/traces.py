@@ -1,7 +1,5 @@
 """The operator's spans: of reconciliations that change something, and of the beginning and the end of replays."""
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import Iterator, Mapping, Sequence

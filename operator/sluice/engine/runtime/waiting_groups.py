@@ -1,7 +1,5 @@
 """Commits the first waiting dead letters of a topic as offsets of consumer groups, so that archives contain them."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from enum import Enum, auto

@@ -4,8 +4,6 @@ Watches are set up when the process starts. So a replica exits when a skipped na
 Kubernetes restarts it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Sequence

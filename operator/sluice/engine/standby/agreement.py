@@ -1,7 +1,5 @@
 """Writes a standby's entries in the handover agreement, when the standby joins, takes over or leaves."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import secrets

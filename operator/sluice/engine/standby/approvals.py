@@ -1,7 +1,5 @@
 """The approvals that a promotion or an opening needs. They can be counted without the bucket."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.replay_approval import ReplayApproval

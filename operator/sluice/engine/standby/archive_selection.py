@@ -1,7 +1,5 @@
 """Checks that a standby's own Archive would continue to archive the copied topics after a promotion."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import timedelta
 from typing import Final

@@ -1,7 +1,5 @@
 """Runs a step with a time limit and returns its failure as a value, so that it can't keep a standby from opening."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable

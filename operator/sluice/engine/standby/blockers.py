@@ -1,7 +1,5 @@
 """Collects the problems that would block a promotion, which the status reports before anybody requests one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -3,8 +3,6 @@
 The progress is only in memory, so a restarted operator reads the archive again.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Reading the agreement for a standby, which replaces a damaged newest entry if the user confirms that."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

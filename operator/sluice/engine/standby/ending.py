@@ -1,7 +1,5 @@
 """The end of a standby, by a promotion or because ``restoreFrom`` was removed. Each step can be repeated."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 

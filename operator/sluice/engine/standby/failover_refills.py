@@ -1,7 +1,5 @@
 """Lets a failover begin a refill only if it can finish, because the topic might otherwise open without its records."""
 
-from __future__ import annotations
-
 from sluice.engine.restore.step import RESTORE_WORKERS
 from sluice.engine.standby.refill_verification import RefillFindings
 from sluice.engine.standby.step import StandbyPass

@@ -1,7 +1,5 @@
 """Reads the earlier commits that decide where a standby's copy of a partition starts, and where its fill ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Final

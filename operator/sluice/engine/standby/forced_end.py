@@ -5,8 +5,6 @@ warning. The findings go into the standby's record before the topics open, becau
 and a restarted operator may no longer reach the bucket. That write is the point of no return.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial

@@ -3,8 +3,6 @@
 `plan.standby.key_removal` has the rules.
 """
 
-from __future__ import annotations
-
 import hmac
 import logging
 import time

@@ -5,8 +5,6 @@ after the groups were set. So once the workers have reached the approved commit,
 From then on, the operator and the workers ignore all later commits. Cancelling the failover removes that limit.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.archive.errors import DamagedArchiveError

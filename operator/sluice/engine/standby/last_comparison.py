@@ -1,7 +1,5 @@
 """Compares a standby with its archive after its workers' final stop, and sets the groups' offsets a last time."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Keeps a promoted standby closed until it has removed a key that was erased at the moment of its takeover."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

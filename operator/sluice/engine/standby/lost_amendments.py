@@ -3,8 +3,6 @@
 A standby learns of an Erasure only from its amendment. Without that object, it would keep the key, or copy it again.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Final
 

@@ -4,8 +4,6 @@ The operator looks for these gaps itself. A worker may be far behind, or may hav
 operator already deletes records and topics by the newest restore point.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import aclosing
 from dataclasses import replace

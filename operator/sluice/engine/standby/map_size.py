@@ -1,7 +1,5 @@
 """Measures a standby's offset map, and the topics that prevent trimming it. `plan.standby.map_size` has the rule."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from typing import Final

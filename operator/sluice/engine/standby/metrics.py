@@ -3,8 +3,6 @@
 The delay is reported as a time and not as an age, so that it keeps growing while reconciliations fail.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from sluice.api.objects import Key

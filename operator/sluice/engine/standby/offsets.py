@@ -1,7 +1,5 @@
 """Applies the primary's offsets to a standby: it sets the consumer groups, and deletes what the primary has deleted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta

@@ -4,8 +4,6 @@ After the approval, the standby no longer follows in the usual way, because that
 that can't start, or delete a topic that no worker can fill again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Opens a standby whose ``restoreFrom`` was removed: as a failover would, or without the archive if that is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from typing import Final

@@ -1,7 +1,5 @@
 """Looks for records that Kafka deletes as soon as a failover gives the topics their retention."""
 
-from __future__ import annotations
-
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.restore.targets import read_own_defaults
 from sluice.plan.kafka_types import SHARE

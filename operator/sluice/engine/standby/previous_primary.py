@@ -1,7 +1,5 @@
 """Keeps the status of a promoted cluster current: the state of the previous primary, and that of the archive."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Final

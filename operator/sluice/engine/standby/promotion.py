@@ -1,7 +1,5 @@
 """The steps of a promotion up to the point of no return, which is one write to the agreement in the bucket."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.base import REQUESTED_BY

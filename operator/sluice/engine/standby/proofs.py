@@ -1,7 +1,5 @@
 """Adds the proof of the root key to a standby's entries in the agreement."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.engine.standby.step import StandbyPass

@@ -5,8 +5,6 @@ what happens: the standby's record in Kafka, the workers' positions, and the agr
 shows them.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial

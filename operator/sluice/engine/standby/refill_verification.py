@@ -1,7 +1,5 @@
 """Reads and decrypts everything that a refill would read, before the standby deletes its copy of the topic."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import aclosing

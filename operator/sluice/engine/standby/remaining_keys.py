@@ -1,7 +1,5 @@
 """Keeps track of the erased keys with which a standby opens. `plan.standby.remaining_keys` has the rules."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sluice.api.base import Condition, ConditionType

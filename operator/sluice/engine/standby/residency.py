@@ -1,7 +1,5 @@
 """Compares a standby's regions with the residency that the archive and the standby's own Topic objects specify."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from datetime import timedelta
 from typing import Final

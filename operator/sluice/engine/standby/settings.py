@@ -1,7 +1,5 @@
 """Gives a standby's topics the primary's settings, as far as they don't delete or reject records."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The values that the steps of a standby share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace

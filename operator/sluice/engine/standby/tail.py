@@ -4,8 +4,6 @@ A standby can't append these records while it follows, because an open transacti
 commits. So the workers append the tail only in the last stage of a failover.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.reasons import Reason

@@ -1,7 +1,5 @@
 """Compares a standby's Topic objects with the copied topics."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Final
 

@@ -4,8 +4,6 @@ The operator may die after any write. A topic is removed from the record only af
 the record only after its start positions were committed. Workers get only the topics that are in the record.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Finds the last offsets of the primary's groups, if all of them have disappeared at once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import aclosing, suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """The first waiting dead letters of a standby, and the warning about those that a promotion would make wait again."""
 
-from __future__ import annotations
-
 from contextlib import aclosing
 from datetime import timedelta
 from functools import partial

@@ -1,7 +1,5 @@
 """The workers of a standby. They are those of a restore, but run until the promotion."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The steps that plan the changes of topics, count the records that they delete, and make them in Kafka."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

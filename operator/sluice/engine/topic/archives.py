@@ -1,7 +1,5 @@
 """Reports on a Topic that an Archive omits it because of ``atMost``, or contains a recreated topic's old records."""
 
-from __future__ import annotations
-
 from sluice.api.base import ConditionType
 from sluice.api.objects import Archive, Topic, key_of
 from sluice.api.reasons import Reason

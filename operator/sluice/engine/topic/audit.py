@@ -1,7 +1,5 @@
 """Audit log entries for actions that destroy a topic's records. The actions go ahead even if an entry fails."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Config changes of topics: apply them, wait until brokers show them, and name refused or ignored keys."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Final

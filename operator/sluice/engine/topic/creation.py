@@ -1,7 +1,5 @@
 """Creates topics so that Sluice recognizes them as its own, even if the response is lost or the operator crashes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ A DeletedTopic is needed for a deletion window or a minimum retention.
 Mostly a DeletedTopic takes no request to Kafka: a namespace can go while Kafka is away, and the window begins later.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 from collections.abc import Collection, Mapping, Sequence

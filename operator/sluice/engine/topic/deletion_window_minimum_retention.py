@@ -1,7 +1,5 @@
 """The effects of deletion windows and minimum retentions on Topics that aren't being deleted."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 A sample has the newest records of some partitions. All topics share one rate of reading, and wait for their turns.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Periodic detection of topics that were changed in Kafka, by a cheap fingerprint of all of a cluster's topics."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import AsyncIterator, Collection, Mapping

@@ -3,8 +3,6 @@
 Its counts are in memory only. The status says that a pass was begun, so the next operator begins it again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Finds the leftover data on the disks of a Topic's cluster, which matters for a maximum retention."""
 
-from __future__ import annotations
-
 from sluice.api.objects import Cluster, key_of
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.reconciler import Context

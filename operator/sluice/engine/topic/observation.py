@@ -1,7 +1,5 @@
 """The step that reads topics in Kafka: many topics in a handful of requests."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The steps that decide which Topic object owns a topic in Kafka, and take it from its previous owner."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Final
 

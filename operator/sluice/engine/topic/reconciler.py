@@ -1,7 +1,5 @@
 """The Topic reconciler. All due topics of a cluster pass its steps together, and share a handful of requests."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Counts the producers, the keys' partitions and the schema ids in fetched batches. This module imports numpy."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import groupby

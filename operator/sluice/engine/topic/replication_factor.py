@@ -7,8 +7,6 @@ The cluster's reconciler recognizes the throttles (`sluice.plan.replicas.throttl
 partition's when its reassignment has ended (`sluice.engine.cluster.replicas.reassignment`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys

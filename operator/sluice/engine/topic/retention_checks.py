@@ -4,8 +4,6 @@ Other topics cost no request. A check's only write deletes consumed records, and
 so the check can be interrupted anywhere.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

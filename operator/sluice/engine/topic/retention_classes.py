@@ -1,7 +1,5 @@
 """Adds the settings of a Topic's retention class to its spec, for the steps that follow."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Final
 

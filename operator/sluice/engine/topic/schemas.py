@@ -1,7 +1,5 @@
 """The step that checks a Topic's schema, and follows or registers it in the cluster's registry."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Mapping, Sequence

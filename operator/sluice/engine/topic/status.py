@@ -1,7 +1,5 @@
 """The status of a Topic, and its Events."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from datetime import datetime

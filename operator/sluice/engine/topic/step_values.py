@@ -1,7 +1,5 @@
 """The values that the steps of the Topic reconciler pass on to each other."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ The new Topic is compared with the recorded rule as if it had been edited, so a 
 confirmation. If the ledger can't be used, every new Topic needs one, and nothing else depends on the ledger.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Reads the records that ``untilConsumedBy`` is about to delete: Kafka's lookup by time ignores undated ones."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

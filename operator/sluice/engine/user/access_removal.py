@@ -5,8 +5,6 @@ unreadable spec, or has lost its Secret or listener. `sluice.engine.user.orphane
 longer exist.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Sequence
 from typing import Final

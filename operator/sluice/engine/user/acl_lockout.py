@@ -1,7 +1,5 @@
 """Checks whether new ACLs would lock clients out of an external cluster that allows access where no ACL exists."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection

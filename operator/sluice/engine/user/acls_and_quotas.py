@@ -1,7 +1,5 @@
 """ACLs of principals in Kafka: observing, granting and revoking them."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Collection, Iterable, Mapping, Sequence

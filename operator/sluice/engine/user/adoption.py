@@ -1,7 +1,5 @@
 """Whether Sluice created a User's principal or has to adopt it, where necessary by trying the Secret's credentials."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sluice.api.objects import Cluster, User

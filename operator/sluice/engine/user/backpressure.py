@@ -6,8 +6,6 @@ can still get its quota back. An external MessagingCluster has a finalizer meanw
 (`sluice.engine.cluster.external`), since its Kafka outlives it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import logging

@@ -1,7 +1,5 @@
 """Asks each broker what it knows of a User's ACLs and logins: brokers follow controllers with a delay."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Collection

@@ -1,7 +1,5 @@
 """Restarts the workloads in a User's ``restartOnRotation``, one at a time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Cleanup of principals in Kafka, and of their Secrets, when their objects are deleted."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from contextlib import suppress

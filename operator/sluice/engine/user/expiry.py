@@ -1,7 +1,5 @@
 """Warns that credentials which clients depend on will stop working: metrics for the alerts, and Events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime
 

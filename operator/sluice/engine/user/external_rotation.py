@@ -5,8 +5,6 @@ revoked, its password, a confirmation by every broker, the Secret. Until the Sec
 all that.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

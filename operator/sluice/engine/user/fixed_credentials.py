@@ -1,7 +1,5 @@
 """Credentials that aren't rotated: a password or certificate for the principal's own name, or none from Sluice."""
 
-from __future__ import annotations
-
 import logging
 from datetime import datetime
 from typing import Final

@@ -4,8 +4,6 @@ A mark is written only after the User's ACLs are complete, and is removed when t
 principal.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Rotations, revocations and ends of logins in the audit log and in Events."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace

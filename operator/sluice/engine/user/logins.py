@@ -4,8 +4,6 @@ A new login is made in this order: its name in the status, its ACL, the end of t
 password, a confirmation by every broker, the Secret. Until the Secret has it, each reconciliation repeats all that.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ Its only login is a placeholder without credentials. While a user has a login, b
 certificates for its plain name. In place of a Secret, the placeholder also shows that Sluice created the principal.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Closes a cluster's open listeners if their User is missing or unsuitable, and reports their use in its status."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final

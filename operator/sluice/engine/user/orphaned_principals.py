@@ -6,8 +6,6 @@ A User that is merely missing may be applied again in a moment, or be newer than
 and certificates end only if the Secret records a deletion. Other principals are only reported.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timedelta

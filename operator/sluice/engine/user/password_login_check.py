@@ -5,8 +5,6 @@ each password that it hasn't set since its start, one at a time and in the backg
 thousands of logins.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import logging

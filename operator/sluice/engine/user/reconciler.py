@@ -1,7 +1,5 @@
 """The User reconciler: credentials in a Secret, ACLs and quotas in Kafka. All due users of a cluster share requests."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final

@@ -4,8 +4,6 @@ The order of writes is: the successor's finalizer, the open requests, the status
 finalizer until all that is done, so an interrupted takeover is continued.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sluice.api.base import API_VERSION

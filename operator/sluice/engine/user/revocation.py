@@ -3,8 +3,6 @@
 ``status.nextLogin`` names the login that follows. `sluice.engine.user.logins` creates it when the User can be applied.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Read and write a User's Secret: its owner, credentials, and connection settings."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import hashlib

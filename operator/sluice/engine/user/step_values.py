@@ -1,7 +1,5 @@
 """The values that the steps of the User reconciler pass on, and the interface of a kind of credentials."""
 
-from __future__ import annotations
-
 import logging
 import weakref
 from abc import ABC, abstractmethod

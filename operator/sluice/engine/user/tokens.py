@@ -5,8 +5,6 @@ never meets new ACLs, nor a new holder previous ones. A User with tokens has a l
 credentials: it keeps older certificates for its name out, and its replacement confirms and records a revocation.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Remembers how long previous logins and open listeners have been unused. This is more recent than the status."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from sluice.api.keys import UnusedPeriod

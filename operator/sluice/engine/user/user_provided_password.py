@@ -3,8 +3,6 @@
 Sluice watches only its own Secrets, so it reconciles such a User every `REREAD_SECONDS`.
 """
 
-from __future__ import annotations
-
 import base64
 import logging
 from collections.abc import Collection, Mapping, Sequence

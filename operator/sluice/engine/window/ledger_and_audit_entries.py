@@ -1,7 +1,5 @@
 """A deletion window's records in Kafka: its groups' offsets in the ledger, and its entries in the audit log."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Copies of DeletedTopics in the namespaces of their Topics, whose users may not read the cluster's namespace."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from sluice.api.base import API_VERSION

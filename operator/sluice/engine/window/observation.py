@@ -1,7 +1,5 @@
 """Reads from Kafka the state of all topics that are in a deletion window, with shared requests."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The DeletedTopic reconciler. All due windows of a cluster share one observation of Kafka."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Sequence
 from datetime import datetime

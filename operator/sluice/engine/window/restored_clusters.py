@@ -1,7 +1,5 @@
 """DeletedTopics whose topics were restored from an archive, and have other ids now."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

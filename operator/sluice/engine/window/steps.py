@@ -3,8 +3,6 @@
 Each change is recorded in the status before it is made in Kafka, so that the operator can crash at any time.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 An operator may die after any step, and doing it again does no harm.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence

@@ -4,8 +4,6 @@ Users who may write ConfigMaps or Jobs in the namespace can create objects with 
 that is found is trusted: it is compared with what it has to be, and created again if it differs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from datetime import datetime, timedelta

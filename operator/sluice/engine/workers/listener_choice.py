@@ -1,7 +1,5 @@
 """Chooses the listener and the kind of credentials with which workers connect to each of their clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

@@ -4,8 +4,6 @@ That happens when a namespace goes with a Kafka that doesn't answer, and when an
 uninstalled, or without its finalizer. Only in Sluice's own clusters: others may have another operator's workers.
 """
 
-from __future__ import annotations
-
 import logging
 from datetime import datetime, timedelta
 from typing import Final

@@ -4,8 +4,6 @@ ACLs are created after the password, and deleted before it. So Kafka's list of S
 ACLs.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field

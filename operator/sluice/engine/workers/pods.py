@@ -3,8 +3,6 @@
 A machine that dies and a Kafka that is unreachable use up no retries, and workers start again as soon as they can.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The description of one object's workers, which is all that this package knows of that object's kind."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """ACLs, SCRAM credentials and quotas of principals."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging

@@ -1,7 +1,5 @@
 """A Kafka cluster's administration: everything the operator asks of, or does to, one cluster."""
 
-from __future__ import annotations
-
 from sluice.kafka.admin.acls_scram_quotas import SecurityAdmin
 from sluice.kafka.admin.cluster import ClusterAdmin
 from sluice.kafka.admin.configs import ConfigAdmin

@@ -1,7 +1,5 @@
 """The cluster itself: brokers, the controllers' quorum, disks, feature levels (KIP-584)."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Final
 

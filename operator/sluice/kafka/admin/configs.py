@@ -1,7 +1,5 @@
 """Configuration of topics, brokers and groups."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 from collections.abc import Mapping, Sequence

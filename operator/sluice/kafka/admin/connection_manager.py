@@ -1,7 +1,5 @@
 """kafka-python's connection manager, together with the thread that it runs in."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from kafka.net.manager import KafkaConnectionManager

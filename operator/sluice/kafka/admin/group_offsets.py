@@ -1,7 +1,5 @@
 """Builds the requests for consumer groups' committed offsets, in the versions that identify topics by name."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple

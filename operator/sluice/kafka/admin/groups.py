@@ -1,7 +1,5 @@
 """Groups of every protocol: state, members and offsets, many groups at once. Share groups (KIP-932) need Kafka 4.2."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections import defaultdict

@@ -4,8 +4,6 @@ kafka-python builds an object for every structure of an answer, and a list for e
 takes seconds and over a hundred megabytes. These decoders build Sluice's values directly, and share equal ones.
 """
 
-from __future__ import annotations
-
 import struct
 import sys
 import uuid

@@ -1,7 +1,5 @@
 """Offsets of partitions: start, end, last stable, by time; the time of the record at an offset; and trimming."""
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_left
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Sending requests to a cluster: connects lazily, retries, classifies errors and fences writes."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -1,7 +1,5 @@
 """kafka-python's connections over a `BrokerRoute`."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Samples many partitions with one Fetch request for each broker, which returns their ends and a few batches each."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from itertools import groupby

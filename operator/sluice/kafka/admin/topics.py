@@ -1,7 +1,5 @@
 """Topics and their partitions, many at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

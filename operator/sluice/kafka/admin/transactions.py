@@ -1,7 +1,5 @@
 """Producers and transactions, as needed to find what holds a partition's last stable offset back."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Collection, Sequence

@@ -1,7 +1,5 @@
 """The definitions of requests that kafka-python doesn't support, each as a JSON schema and a class of that name."""
 
-from __future__ import annotations
-
 import sys
 from typing import Final
 

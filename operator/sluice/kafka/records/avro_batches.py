@@ -1,7 +1,5 @@
 """Validate, convert and decode many Avro payloads of one schema at once, by compiled code (``avro.c``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final

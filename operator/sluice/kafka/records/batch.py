@@ -3,8 +3,6 @@
 The layout is that of Kafka's message format v2 (KIP-98); nothing here looks at records.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from collections.abc import Iterator, Mapping

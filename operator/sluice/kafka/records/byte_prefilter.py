@@ -1,7 +1,5 @@
 """Leaves out the records of a batch that lack certain bytes, by compiled code, so that only the others are parsed."""
 
-from __future__ import annotations
-
 import ctypes
 from collections.abc import Sequence
 from typing import Final

@@ -3,8 +3,6 @@
 Parsing a record in Python would cost more than everything else that a replay does with it.
 """
 
-from __future__ import annotations
-
 import ctypes
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Single records, extracted from columns and assembled into new columns."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate

@@ -3,8 +3,6 @@
 A badly batched topic has thousands of batches in a response, and a Python loop over them costs more than their records.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

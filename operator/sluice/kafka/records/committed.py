@@ -1,7 +1,5 @@
 """The batches of a Fetch response that have committed records: no markers, and no aborted transactions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The compiled library, and those of its functions that need no numpy."""
 
-from __future__ import annotations
-
 import ctypes
 from pathlib import Path
 from typing import Final

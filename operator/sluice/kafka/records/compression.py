@@ -4,8 +4,6 @@ Brokers bound a batch as it comes, not what it becomes: a megabyte of zeros that
 what is unpacked is bounded here, while it is unpacked.
 """
 
-from __future__ import annotations
-
 import struct
 import threading
 import zlib

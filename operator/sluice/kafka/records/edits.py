@@ -1,7 +1,5 @@
 """Changes the keys, values and schema framing of many records at the same time."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import Final, cast

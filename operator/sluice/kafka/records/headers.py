@@ -1,7 +1,5 @@
 """Headers of records: found by name and read, without a copy of their values."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The hashes by which Kafka's clients choose the partition of a key, for many records at once."""
 
-from __future__ import annotations
-
 import zlib
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The partition of one key, as Kafka's clients compute it. `key_hashes` does the same for many, with numpy."""
 
-from __future__ import annotations
-
 import zlib
 from typing import Final
 

@@ -10,8 +10,6 @@ partitions' numbers and the offsets need. For 5 million keys among 50 million of
 confused is below 10**-16. The hash has a secret, so producers can't choose keys that collide.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Leader epochs of a partition's records, which tell a log that lost records from one that only grew (KIP-320)."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from sluice.kafka.records.batch import FRAME, FRAME_BYTES, MAGIC_AT

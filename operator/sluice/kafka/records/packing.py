@@ -1,7 +1,5 @@
 """Builds new batches from selected records."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Rewrites a batch's header for another producer."""
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

@@ -3,8 +3,6 @@
 The operator uses this to look at a few records. It has no numpy, which workers read records with.
 """
 
-from __future__ import annotations
-
 import ctypes
 from array import array
 from bisect import bisect_left

@@ -4,8 +4,6 @@ Those that are copied are read as columns, many at once (`sluice.kafka.records.c
 the operator, and a replay of whole batches, do without.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 

@@ -3,8 +3,6 @@
 A batch usually contains only a few different frames.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -3,8 +3,6 @@
 It works only without TLS. There, large records are copied at less than nine tenths of the broker's limit without it.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

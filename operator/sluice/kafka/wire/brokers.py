@@ -1,7 +1,5 @@
 """Connections to the brokers of a Kafka cluster, with the leaders and coordinators that they report."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@ Small requests use kafka-python's generated classes. Fetch and Produce go throug
 travels from the socket it came from to the socket it leaves by in the same memory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

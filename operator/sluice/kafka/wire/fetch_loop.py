@@ -1,7 +1,5 @@
 """Reading record batches: one Fetch, the loop that reads a range of offsets to its end, and offsets by time."""
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence

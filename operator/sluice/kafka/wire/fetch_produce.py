@@ -1,7 +1,5 @@
 """Encodes and decodes Fetch and Produce (KIP-482) without kafka-python, so that record bytes aren't copied."""
 
-from __future__ import annotations
-
 import struct
 import uuid
 from collections.abc import Sequence

@@ -11,8 +11,6 @@ every transaction has its own epoch, and a worker never continues after an abort
 last recorded epoch were committed, and later ones weren't.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Mapping
 

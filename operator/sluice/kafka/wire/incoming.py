@@ -1,7 +1,5 @@
 """Reads responses from a socket, each into its own buffer. Parts of a response can go into kernel pipes instead."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """The operator's own connections to the brokers of a topic, and its writes of one batch at a time."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Final

@@ -1,7 +1,5 @@
 """Writes to a socket. Small buffers are joined, while large buffers and the contents of pipes aren't copied."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections import deque

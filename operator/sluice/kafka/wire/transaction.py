@@ -4,8 +4,6 @@ With ``transaction.version=2`` partitions join by being produced to, and each en
 without it they are added first, and the epoch stays. After any doubt a new ``InitProducerId`` ends what was open.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The Grafana dashboards, which ``python -m sluice.api.generate`` writes into the chart as files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

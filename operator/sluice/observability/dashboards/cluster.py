@@ -1,7 +1,5 @@
 """The Grafana dashboard for one cluster: its health, what is waiting or full, and the activity of its brokers."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.observability.dashboards.grafana import Dashboard, Panel, PanelQuery, Visualization

@@ -3,8 +3,6 @@
 Only what the dashboards here use is known. It is Grafana's classic model, which every version since 10 takes.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The Grafana dashboard for replays: which are waiting and why, and the progress and speed of the others."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.observability.dashboards.grafana import Dashboard, Panel, PanelQuery, Variable, Visualization

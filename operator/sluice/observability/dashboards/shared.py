@@ -1,7 +1,5 @@
 """Parts that several dashboards share: variables, colours, and the panels that a person on call sees first."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.observability.dashboards.grafana import Panel, PanelQuery, Variable, Visualization

@@ -1,7 +1,5 @@
 """The Grafana dashboard for one cluster's topics and groups: which groups lag and where, and what causes the load."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.observability.dashboards.grafana import Dashboard, Panel, PanelQuery, Variable, Visualization

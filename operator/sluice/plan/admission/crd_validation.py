@@ -1,7 +1,5 @@
 """Applies a CRD to a manifest as the API server would, but offline: defaults, schema validation and CEL rules."""
 
-from __future__ import annotations
-
 import difflib
 import json
 import math

@@ -8,8 +8,6 @@ both go through that list, and the type checker fails until both handle a new en
 below decide that, also for the rules that depend on a status, on Kafka or on the user's permissions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, NamedTuple

@@ -4,8 +4,6 @@ The rules are the webhook's own (see `sluice.plan.admission.review`). This modul
 findings that only a view of all manifests allows, such as two objects with one name in Kafka.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

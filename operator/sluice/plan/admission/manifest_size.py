@@ -1,7 +1,5 @@
 """The limits of kubectl and Kubernetes on the size of an object, which schemas with their imports can reach."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Final

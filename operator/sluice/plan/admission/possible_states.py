@@ -7,8 +7,6 @@ here lifts a refusal, ``check`` reports that refusal as a warning.
 A new admission rule that reads a status needs an entry here if the rule can refuse an object that has no status.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from typing import Final, NamedTuple

@@ -7,8 +7,6 @@ check`` applies them through `review_requests`. No rule here depends on who the 
 Mutating webhooks run before the CRD's validation, so a spec may be malformed here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Final

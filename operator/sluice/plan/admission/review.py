@@ -8,8 +8,6 @@ manifests. Where a new rule goes depends on what it needs:
 - A rule that queries Kubernetes or Kafka, or that takes long, is a lookup: see `sluice.plan.admission.lookups`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -7,8 +7,6 @@ while no webhook answers is acted on, and its reconciler reports what can't be d
 ``kubectl sluice check`` applies the same rules: see `sluice.plan.admission.review`.
 """
 
-from __future__ import annotations
-
 import datetime
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

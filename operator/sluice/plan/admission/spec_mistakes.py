@@ -3,8 +3,6 @@
 A new mistake is refused if it can't work; one that was stored before gets a warning.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Admission rules for tenants: reject new Kafka names that a namespace may not use, and warn of existing ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 

@@ -4,8 +4,6 @@ People approve by setting an annotation (a claim), which doesn't show who set it
 checks each new claim and records it in annotations that nobody else may write; only those records count here.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Texts may contain whatever users wrote, such as keys and expressions. Each renderer escapes them for its medium.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

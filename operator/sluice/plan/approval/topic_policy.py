@@ -3,8 +3,6 @@
 The policy belongs to the records, so it outlasts the Topic for as long as any object still remembers it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Compacts an archive's amendments without changing their effect, so that each night's Erasures don't add up."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 They form a chain that is separate from the writer's commits, and every reader applies them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The applications in a restore point, and the topics in which they keep their state."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from sluice.plan.archive.commits import RestorePoint

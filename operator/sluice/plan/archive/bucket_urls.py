@@ -1,7 +1,5 @@
 """The URLs of buckets as people type them, and the store, bucket and prefix that they name."""
 
-from __future__ import annotations
-
 import re
 from typing import Literal, NamedTuple
 from urllib.parse import SplitResult, urlsplit

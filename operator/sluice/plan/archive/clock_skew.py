@@ -1,7 +1,5 @@
 """Detects and reports a wrong clock of the archive writer or the operator, and corrects times in the future."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final, NamedTuple
 

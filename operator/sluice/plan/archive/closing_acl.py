@@ -1,7 +1,5 @@
 """The ACL that closes a primary for a switchover. The archive writer looks for it too, so it imports little."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.plan.kafka_types import AclBinding

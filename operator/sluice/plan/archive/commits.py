@@ -1,7 +1,5 @@
 """The contents of an archive's commits, which only its writer adds. Times are Unix milliseconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum

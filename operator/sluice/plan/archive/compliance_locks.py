@@ -4,8 +4,6 @@ A lock protects an object, but the records in it are also lost if an amendment d
 encryption keys are dropped. So the archive's expiry records the locks, and waits for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """The commits of an archive that expire, and the keys and packs that nothing needs afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from datetime import date, datetime, timedelta

@@ -18,8 +18,6 @@ tombstone, so an early base stops before that. The part that it has copied is va
 The counts are part of each commit. If a writer finds none, as after release 0.4.0, it starts to count from zero.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Decides which Kafka cluster and which Archive object may write to an archive, and in which archive generation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

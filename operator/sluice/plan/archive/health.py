@@ -1,7 +1,5 @@
 """Decides whether an Archive is up to date, and builds the messages about what it is missing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

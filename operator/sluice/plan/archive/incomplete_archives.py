@@ -5,8 +5,6 @@ An entry has an effect only while its objects are missing, so it can remain in a
 missing for ever while the archive grows, so an entry for commits also has a last commit that it gives up.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The topics that only serve the operation of one Kafka cluster, and that are neither archived nor restored."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.manifests.names import PROBE_TOPIC

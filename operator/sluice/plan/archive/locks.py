@@ -4,8 +4,6 @@ Commits and amendments are both numbered. New numbers are locked as they come du
 ones end, a *round* extends them all.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterable
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """A retention class's ``atMost`` also limits what an archive keeps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
 from typing import Any, Final, NamedTuple

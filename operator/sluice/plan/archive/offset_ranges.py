@@ -1,7 +1,5 @@
 """Sets of a partition's offsets, as ranges ``[first, end)``. Results are ascending, and apart from each other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 OffsetRange = tuple[int, int]

@@ -3,8 +3,6 @@
 This module also decides when such a partition is overdue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The metadata that a restore point has for its committed offsets."""
 
-from __future__ import annotations
-
 from sluice.plan.archive.commits import GroupMetadata, GroupOffsets
 
 

@@ -8,8 +8,6 @@ A restore point that was proposed before the purge may still need the records, b
 offset. The writer drops such a point.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

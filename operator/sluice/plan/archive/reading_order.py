@@ -8,8 +8,6 @@
 5. The ends of all other topics.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Mapping
 from typing import NamedTuple
 

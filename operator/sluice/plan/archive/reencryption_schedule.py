@@ -1,7 +1,5 @@
 """Calculates when archived records are re-encrypted under new keys, and when erased records become unreadable."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from datetime import UTC, date, datetime, time, timedelta
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Damaged records in an archive: the offsets that the writer copies again, and the sentences on their state."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, zip_longest

@@ -7,8 +7,6 @@ first copy keeps that promise by itself, as no point needs it for longer. A base
 than the one that a point needs.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

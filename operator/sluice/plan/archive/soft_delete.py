@@ -1,7 +1,5 @@
 """Soft delete, with which GCS and Azure keep deleted objects. Sluice has no permission to read or to bypass it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Final
 

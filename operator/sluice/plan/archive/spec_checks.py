@@ -1,7 +1,5 @@
 """Mistakes in an Archive's spec that its CRD can't find. Admission refuses them, and the reconciler reports them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 

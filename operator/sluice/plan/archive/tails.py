@@ -1,7 +1,5 @@
 """Restore points as a restore or a failover reads them: with the committed records behind open transactions."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

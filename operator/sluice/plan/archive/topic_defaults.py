@@ -1,7 +1,5 @@
 """The brokers' defaults that decide which records a topic accepts and keeps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The topics that an Archive selects, and those that it has to leave out."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import accumulate

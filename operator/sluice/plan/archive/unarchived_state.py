@@ -1,7 +1,5 @@
 """The state of applications that an Archive doesn't protect, and the change to its spec that would."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Erasures that wait for missing or damaged objects, until these are put back or the user gives them up."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 

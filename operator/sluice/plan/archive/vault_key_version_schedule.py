@@ -4,8 +4,6 @@ Destroying a version spoils each backup of Vault that lacks the next one. So the
 destruction is foreseen, and is used as late as the promised date allows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 Kubernetes refuses a Secret of more than 1 MiB. The writer would then get no new keys, and stop for all topics.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Collection
 from dataclasses import replace

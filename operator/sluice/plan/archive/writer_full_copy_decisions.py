@@ -30,8 +30,6 @@ is different from the repair of damaged chunks in `plan.archive.repairs`, which 
 between the resulting copies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Final

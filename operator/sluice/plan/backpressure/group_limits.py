@@ -5,8 +5,6 @@ without them. They are leased: a group that can't measure the cause, or isn't re
 end by themselves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ A committed offset is the consumer's position only at the moment of the commit: 
 consumer grows. So each partition is measured from commit to commit, and by the clock only once a commit is overdue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from itertools import pairwise

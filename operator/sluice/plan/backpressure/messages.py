@@ -1,7 +1,5 @@
 """Messages of a group's backpressure: what it does, and what keeps it from slowing a User."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Final

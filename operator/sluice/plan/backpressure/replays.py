@@ -1,7 +1,5 @@
 """Replays that write to a group's topics. Slower producers don't lower the lag that these cause."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Mapping, Sequence
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ Kafka silences a client for (rate - quota) / quota times its window of ten to el
 a quota is at most halved at a time, whatever the groups ask for, and then stays for two windows.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

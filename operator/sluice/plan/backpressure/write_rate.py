@@ -5,8 +5,6 @@ partition. A user can't have written more to a broker than the growth of the par
 topics that the user may write. Other writers of these topics count too: half of the bound is at least half of the rate.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """The description of a plan, rebuilt from an entry of the audit log. Earlier releases recorded fewer of its fields."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 A union's branch is written by name if the value alone would select another branch.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from collections.abc import Callable

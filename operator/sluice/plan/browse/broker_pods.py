@@ -1,7 +1,5 @@
 """The pods and the port behind a listener's address."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """A cluster at a glance, from its MessagingCluster: nodes, disks, addresses and the expiry of certificates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime

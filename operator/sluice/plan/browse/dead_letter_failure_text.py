@@ -1,7 +1,5 @@
 """The origin of a dead letter and the reason of its failure, for people."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

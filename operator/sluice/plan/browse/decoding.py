@@ -1,7 +1,5 @@
 """Records as people read them: decoded by their topic's schema, or else as JSON, text or hex."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64encode
 from contextlib import suppress

@@ -3,8 +3,6 @@
 The hints quote records, so only users who may read the topic get them.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

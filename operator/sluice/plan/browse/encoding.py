@@ -1,7 +1,5 @@
 """Encode JSON, as `decoding.py` shows it and people write it, by a topic's schema."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from contextlib import suppress

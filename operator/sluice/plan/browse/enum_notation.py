@@ -3,8 +3,6 @@
 ``valueTypes`` says what each number stood for, as in ``{"/status": "shop.Status.PAID=1"}``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple

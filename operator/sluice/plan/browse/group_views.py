@@ -1,7 +1,5 @@
 """Groups with their lag, from Kafka's answers and from their ConsumerGroups."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Bytes as ``topic tail`` shows them, and as ``--hex`` takes them: ``0x00ff``."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """RetentionHolds as the views of topics show them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass

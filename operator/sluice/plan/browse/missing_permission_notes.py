@@ -1,7 +1,5 @@
 """Notes on what a view lacks because a permission is missing."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The reason that an offset of a partition has no record to show."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """The values that all listings share: their JSON form, their notes, and the summary of an object and its problems."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 from functools import cache

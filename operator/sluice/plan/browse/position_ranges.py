@@ -1,7 +1,5 @@
 """Lists of records as people type or paste them, such as ``0:3,0:7-9``."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A record's partition and offset, in every form in which Sluice prints them, such as ``2:68`` or ``orders/2:68``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Finds likely mistakes in the input lines of ``topic produce``, because a written record can't be taken back."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

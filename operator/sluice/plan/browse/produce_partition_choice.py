@@ -3,8 +3,6 @@
 Compaction and order hold within a partition only. So a tombstone in another partition than its record deletes nothing.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import Final

@@ -3,8 +3,6 @@
 The two differ in ``Any`` and ``FieldMask``, which are shown as plain messages, and in fields that the schema lacks.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from typing import Any, Final
 

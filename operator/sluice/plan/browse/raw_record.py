@@ -1,7 +1,5 @@
 """One record as Kafka has it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

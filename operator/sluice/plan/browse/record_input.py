@@ -1,7 +1,5 @@
 """Parses input lines into records. A line is plain text, or the JSON that ``topic tail -o json`` prints."""
 
-from __future__ import annotations
-
 import codecs
 import json
 import re

@@ -1,7 +1,5 @@
 """Formats a record's key, its value or a header's value for a line of human-readable output."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

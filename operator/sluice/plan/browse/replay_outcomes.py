@@ -1,7 +1,5 @@
 """The effects of the replays on a timeline. A plan alone doesn't show whether any record was written."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum

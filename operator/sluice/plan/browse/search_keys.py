@@ -1,7 +1,5 @@
 """Converts keys and headers from the notation that ``topic tail`` prints to the bytes that the topic contains."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The progress of a search, and the flags of the replay that copies what it has found."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 

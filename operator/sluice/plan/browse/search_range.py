@@ -1,7 +1,5 @@
 """The range of a topic that is read: offsets of each partition, and the times of the records that count."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The selection of records that a search and a replay share: its flags, and the ReplayJob's fields for them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

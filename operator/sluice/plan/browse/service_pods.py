@@ -1,7 +1,5 @@
 """The pods behind the bootstrap Service of a Kafka cluster that Sluice doesn't run."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Commands that people copy from a message into a shell."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable

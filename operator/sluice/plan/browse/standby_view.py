@@ -1,7 +1,5 @@
 """A standby at a glance, from the status of its MessagingCluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Text from Kafka, made harmless for a terminal."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Final

@@ -4,8 +4,6 @@ A lookup answers with the first offset that is dated at or after a time. So behi
 ahead, older records seem as late as it is. Samples of records reveal that, and then take the place of the lookups.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

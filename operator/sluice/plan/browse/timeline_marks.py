@@ -3,8 +3,6 @@
 Objects and the ledger's entries are read as JSON, since importing their models takes longer than a timeline.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

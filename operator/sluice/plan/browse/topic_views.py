@@ -1,7 +1,5 @@
 """Topics with their partitions, settings and users, from Kafka's answers and from their Topics."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

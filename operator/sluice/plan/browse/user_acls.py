@@ -1,7 +1,5 @@
 """Derives a User's permissions in Kafka from the ACLs in its spec."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

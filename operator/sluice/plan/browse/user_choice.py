@@ -1,7 +1,5 @@
 """Chooses the User whose credentials a command uses if none was specified, by the ACLs in the Users' specs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

@@ -4,8 +4,6 @@ A new User must never hide what the earlier ones showed, although only a few Use
 places in the order of their creation, and lose them only to a User that has the permission wherever they have it.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A User's logins, ACLs and limits, from its object alone. No part of its Secret is among them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

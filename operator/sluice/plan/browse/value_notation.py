@@ -1,7 +1,5 @@
 """Decoded values in JSON's notation: for programs, and with the names of enums and of unions' branches for people."""
 
-from __future__ import annotations
-
 import json
 import math
 from base64 import b64encode

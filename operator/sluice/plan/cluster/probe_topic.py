@@ -1,7 +1,5 @@
 """The topic of the probe: a partition for each broker to lead, and the group that each broker coordinates."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType

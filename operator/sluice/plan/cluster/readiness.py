@@ -1,7 +1,5 @@
 """The decision on a cluster's ``Ready`` condition, from its own health, its restore and its closure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from sluice.api.reasons import Reason

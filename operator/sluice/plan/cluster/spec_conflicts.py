@@ -3,8 +3,6 @@
 The first release accepted them. So a new conflict is refused, and one that a stored object has is only a warning.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterator, Mapping, Sequence

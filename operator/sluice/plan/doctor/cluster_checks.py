@@ -3,8 +3,6 @@
 It needs no operator and no Kafka: nearly all input comes from Kubernetes, so it has findings even when neither answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """A finding of the doctor: what is wrong, since when, what it blocks, and the next command."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime

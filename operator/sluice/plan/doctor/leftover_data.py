@@ -1,7 +1,5 @@
 """The doctor's findings about data that Kafka no longer uses. It is easy to miss, because the cluster remains ready."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The doctor's findings about requests for single nodes, which are easy to forget because the cluster remains ready."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import cast

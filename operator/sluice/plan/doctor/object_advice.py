@@ -1,7 +1,5 @@
 """The doctor's findings about Sluice's own objects, from their conditions and from manual interventions."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The doctor's findings on open listeners: those that allow nothing, and the clients that still use them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 

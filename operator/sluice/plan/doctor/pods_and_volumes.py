@@ -1,7 +1,5 @@
 """The doctor's findings about pods, volumes and the Kubernetes nodes that they are on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Checks the zones of a cluster's controllers, for when the user may read Kubernetes nodes but the operator may not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from sluice.api.base import ConditionType

@@ -1,7 +1,5 @@
 """The operator's advice to rebalance a cluster, as ``status`` and ``doctor`` show it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from sluice.api.body import Body

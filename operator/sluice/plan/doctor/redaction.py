@@ -4,8 +4,6 @@ There are two independent methods: by place and name (values of Secrets and envi
 named like a password), and by value (every value of a Secret is removed wherever it occurs, in logs too).
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import json

@@ -1,7 +1,5 @@
 """The doctor's notes on what it couldn't read: one for missing permissions, and one for kinds that aren't installed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final

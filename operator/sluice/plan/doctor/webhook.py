@@ -1,7 +1,5 @@
 """Whether the API server reaches the operator's webhook, judged by the dry run of a guarded write."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any, Final

@@ -3,8 +3,6 @@
 An archive hides the erased key immediately, and later destroys the encryption keys of that key's records.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The topic settings by which an erasure forces Kafka to compact a topic."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The description of an Erasure for its approvers and for the audit log's views. It identifies the key by its HMAC."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -3,8 +3,6 @@
 A promised date is corrected only if it becomes too early, so a shorter retention doesn't move it.
 """
 
-from __future__ import annotations
-
 import math
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 Replays' ranges and filters are ignored: a replay may have copied records of the key that the topic no longer has.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """The offset ranges that an erasure searches for a key, and the records that it has found there."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

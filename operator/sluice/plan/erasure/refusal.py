@@ -1,7 +1,5 @@
 """Reasons to refuse an erasure, or to stop it. They are checked before each step."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import timedelta

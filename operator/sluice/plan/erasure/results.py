@@ -1,7 +1,5 @@
 """Builds an erasure's plan and result from the searches for its key. A result claims only what was proved."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The copies of an erased key in the other clusters that share an archive: standbys, and new or previous primaries."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final

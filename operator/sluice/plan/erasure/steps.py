@@ -4,8 +4,6 @@ Kafka never compacts the segment that is being written, and closes it only when 
 tombstones: the first one supersedes the key's records, and the second one closes the segment that has the first.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from enum import Enum
 from typing import Final, NamedTuple

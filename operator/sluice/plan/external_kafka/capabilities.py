@@ -1,7 +1,5 @@
 """Decides which features work with an external cluster, from its API versions and from harmless test requests."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto

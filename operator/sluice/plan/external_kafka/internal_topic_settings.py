@@ -1,7 +1,5 @@
 """The settings of Sluice's own topics, and the messages for a Kafka cluster that rejects some of these settings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 

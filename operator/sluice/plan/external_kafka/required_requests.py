@@ -3,8 +3,6 @@
 The results appear in the refusals of objects, and in ``doctor``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final

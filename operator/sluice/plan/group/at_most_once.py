@@ -5,8 +5,6 @@ may all be behind its last commit. Only the end repeats nothing, so Sluice commi
 worse, since consumers with ``auto.offset.reset=earliest`` would then repeat everything.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from sluice.api.body import Body, spec_of, status_of

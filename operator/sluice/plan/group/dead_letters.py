@@ -1,7 +1,5 @@
 """Dead letters of a group: which are waiting and why, how fast they arrive, and whether that is within the limits."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

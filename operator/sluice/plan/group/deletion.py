@@ -1,7 +1,5 @@
 """The decision whether a group in Kafka is deleted with its ConsumerGroup."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime
 from typing import Final

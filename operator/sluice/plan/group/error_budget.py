@@ -1,7 +1,5 @@
 """The error budget of a lag objective: breaches of the last 30 days, and how fast they use the budget."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final, NamedTuple

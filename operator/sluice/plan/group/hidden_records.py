@@ -1,7 +1,5 @@
 """Decides in which namespaces a status may show the contents of a dead-letter topic's records."""
 
-from __future__ import annotations
-
 from sluice.api.objects import Cluster
 from sluice.api.topic_names import RESERVED_TOPICS
 from sluice.plan.tenant.prefixes import Tenancy

@@ -1,7 +1,5 @@
 """Lag of a group: records and seconds per partition, and whether that meets an objective."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

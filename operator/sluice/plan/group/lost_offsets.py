@@ -1,7 +1,5 @@
 """Committed offsets that have vanished: whether they expired or were deleted, and what people are told."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

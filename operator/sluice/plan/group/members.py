@@ -1,7 +1,5 @@
 """Members of a group, and the partitions that are assigned to them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Builds the notices about a group's offsets, such as offsets that are out of range, and decides which are kept."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Final

@@ -7,8 +7,6 @@ A record's age counts from its arrival. Its timestamp tells that more exactly th
 they saw: replays, mirrors and stream processors write earlier times, and some clients none.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterable, Sequence

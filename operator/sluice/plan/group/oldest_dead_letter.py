@@ -1,7 +1,5 @@
 """The search for the oldest waiting dead letter, which may not be the first: dead letters can keep their timestamps."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final

@@ -1,7 +1,5 @@
 """The condition ``Ready`` of a ConsumerGroup that was scanned."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 from typing import Final, NamedTuple
 

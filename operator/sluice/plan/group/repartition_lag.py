@@ -3,8 +3,6 @@
 Streams purges these topics itself, so Sluice only measures them. It sets no offsets there, and reports no lost records.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Mapping
 
 from sluice.plan.group.lag import UNKNOWN, Lag, Lags, Offsets, PartitionEnds

@@ -5,8 +5,6 @@ partition without an offset would look like a first start, and ``Latest`` would 
 count as added, which the status then remembers until they have offsets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from sluice.api.choices import StartFrom

@@ -1,7 +1,5 @@
 """Decisions about share groups: the group configuration that a spec requests, and whether Kafka supports it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Snapshots of a consumer group's committed offsets, and their names, which contain the group, time and cause."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The snapshot that a Rewind or a replay means, by name or by time, and the reasons to refuse it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta

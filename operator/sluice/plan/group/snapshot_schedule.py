@@ -1,7 +1,5 @@
 """The schedule of a group's snapshots, the removal of old ones, and their record in the status."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Start positions of a consumer group, for partitions in which it has no committed offset."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any

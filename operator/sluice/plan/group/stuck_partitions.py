@@ -1,7 +1,5 @@
 """Stuck partitions: the group has members and records arrive, yet its committed offset stands still."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Final, NamedTuple

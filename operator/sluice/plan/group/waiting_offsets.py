@@ -1,7 +1,5 @@
 """The offsets of a dead-letter topic that are waiting, according to a ConsumerGroup's status."""
 
-from __future__ import annotations
-
 from sluice.api.group_dead_letters import DeadLettersStatus
 from sluice.plan.offset_ranges import OffsetRanges
 

@@ -1,7 +1,5 @@
 """Whether a primary can be closed for a switchover."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -11,8 +11,6 @@ No ACL stops a super user, so logs and offsets also have to remain unchanged for
 decision follows from what Kafka and the archive contain, so any change leads back to the step that it invalidates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

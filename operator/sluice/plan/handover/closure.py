@@ -1,7 +1,5 @@
 """Whether a cluster is closed for a standby."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from sluice.api.archive import HandoverStatus

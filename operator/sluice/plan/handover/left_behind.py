@@ -4,8 +4,6 @@ The standby gets the records that such a topic had when writes were denied. Late
 users, and remain on the primary, which reports them as stranded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 

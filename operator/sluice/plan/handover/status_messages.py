@@ -1,7 +1,5 @@
 """``status.handover`` of a primary's Archive."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import accumulate
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The offsets that only the previous primary has after a promotion."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from sluice.plan.archive.commits import PartitionId

@@ -1,7 +1,5 @@
 """The ReplayJobs that copy stranded records from the previous primary to the new one."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Kubernetes objects that may not be deleted while topics are held, or while a cluster has ``deletionProtection``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The Deny ACLs by which Kafka itself refuses to remove records of held topics."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """An index of held topics for the other reconcilers, which don't change their retention until the last hold ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Messages about the effects of a hold and of its end."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import timedelta
 from typing import Final

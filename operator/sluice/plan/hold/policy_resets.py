@@ -3,8 +3,6 @@
 Compaction changes neither a topic's id nor its first offsets, so the reset itself is the only evidence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 

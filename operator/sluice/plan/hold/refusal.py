@@ -1,7 +1,5 @@
 """Reasons to refuse a new RetentionHold. Nothing is changed in Kafka for a refused hold."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from datetime import datetime
 from typing import Final

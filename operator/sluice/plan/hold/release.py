@@ -1,7 +1,5 @@
 """The end of a hold: somebody released it, or its time is over."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from datetime import datetime, timedelta
 from typing import Final

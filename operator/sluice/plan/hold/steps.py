@@ -4,8 +4,6 @@ So the operator may die after any step. To hold a topic: record its ``cleanup.po
 deletion, then empty the policy. To free it: the same backwards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The parts that all imports share: the result with its report, and Kubernetes names for Kafka names."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import Counter

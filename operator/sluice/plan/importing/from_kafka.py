@@ -1,7 +1,5 @@
 """Generates manifests for a Kafka cluster's topics, users and groups. Applying them changes nothing in Kafka."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final

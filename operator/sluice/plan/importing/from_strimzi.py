@@ -1,7 +1,5 @@
 """Convert Strimzi's KafkaTopics and KafkaUsers to Topics and Users, and report what has no counterpart."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The inventory of a Kafka cluster's topics, users and groups, which the operator reads for ``sluice import``."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A reader for the fields of Strimzi's objects. It remembers what was read, so that the rest can be reported."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Find Strimzi's objects in parsed documents, and read their names, namespaces, labels and annotations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 

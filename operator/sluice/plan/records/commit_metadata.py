@@ -4,8 +4,6 @@ Kafka Streams keeps only times there: that of the partition, and those of the la
 clients keep offsets there, for example, and records get new offsets when they are copied.
 """
 
-from __future__ import annotations
-
 import base64
 import struct
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 A key belongs where the topic's own writers put it. `sluice.kafka.records.key_partition` has their hashes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from sluice.api.choices import Partitioner

@@ -9,8 +9,6 @@ dated at or after the time, however wrong its date looks. `sluice.kafka.offset_a
 `replay/planning/range_end.py`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ A quotation stands between two marks, so that it can be found in a condition, a 
 They look like quotation marks, but nobody types the first one.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Converts between the record positions in a dismissal's spec, such as ``0:7-9``, and sets of offsets."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ Two specs may copy the same records, and so have the same ledger key, but differ
 that continues a begun replay needs new approvals for confirmations that the first object didn't have.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.choices import OnExpired

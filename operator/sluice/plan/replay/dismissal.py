@@ -3,8 +3,6 @@
 Its whole effect is its completed entry in the ledger. Its plan is that of a Redrive without any destinations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime

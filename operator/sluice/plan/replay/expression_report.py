@@ -1,7 +1,5 @@
 """Sums up the records that a replay's expression had problems with, and describes them in messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from sluice.api.choices import ExpressionProblem, OnError

@@ -3,8 +3,6 @@
 Workers keep their image as long as their Job exists, so only a new Job can bring other rules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """The dead letters that a Redrive with filters or times has handled, collected from its committed positions."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Identity of a replay: its key in the ledger, and the run name that workers use in Kafka."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from sluice.api.base import Model

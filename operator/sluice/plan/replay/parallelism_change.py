@@ -5,8 +5,6 @@ its present worker, which fences all that this worker still sends. So the progre
 its own: the positions show it.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Progress and next step of a replay, decided from committed positions and from the state of its workers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Start and end of a replay, and goal of a Rewind, as people type them: offsets, times, durations, names."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta

@@ -4,8 +4,6 @@ A completed replay doesn't cover the new topic. And ``skipPresent: Provenance`` 
 those of its records: a mark names topic, partition and offset, which are the same in the new topic.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

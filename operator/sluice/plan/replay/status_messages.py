@@ -3,8 +3,6 @@
 Steps only return them. `sluice.engine.replay.status` turns each into the status, an Event and metrics.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime

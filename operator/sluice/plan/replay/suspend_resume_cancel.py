@@ -7,8 +7,6 @@ Admission records who made each request, or changed the pace. Requests are mainl
 ReplayJob may use them, even while no webhook answers. Only the record of the user is guarded.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

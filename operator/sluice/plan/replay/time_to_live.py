@@ -4,8 +4,6 @@ A GitOps tool applies a deleted object again. That is harmless if the ledger has
 would be tried again and again, and would run as soon as its obstacle is gone.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.replay import ReplayPhase

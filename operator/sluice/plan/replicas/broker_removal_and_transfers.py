@@ -1,7 +1,5 @@
 """Decides which brokers are drained, replaced, filled or balanced, and the steps that remove a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ A claim can't be found once it is deleted, but its PersistentVolume may be retai
 PersistentVolume of each claim for as long as that volume exists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

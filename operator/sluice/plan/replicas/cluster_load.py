@@ -4,8 +4,6 @@ A broker has three loads: the traffic that it *writes* to all of its replicas, t
 *leads*, and the *level* of its disk. They are shares of an even load, so that 1.0 is even and they can be compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

@@ -5,8 +5,6 @@ works through its moves in batches, as `move_limits` admits them, and the record
 up a part of the rate.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from math import ceil

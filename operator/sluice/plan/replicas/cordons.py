@@ -6,8 +6,6 @@ cordons are Sluice's: these are lifted also after a restore of Kubernetes, and t
 Since 4.3.2, Kafka also refuses every reassignment whose target includes a cordoned broker, even if it has the replica.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ Present usage counts, and the bytes that running moves still copy. An outgoing r
 Kafka does only when its successor is in sync.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Drains that the annotation requests: which brokers are meant, which drains can't work, and how far each has come."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -8,8 +8,6 @@ much traffic. The best exchange has the most gain for each byte that it copies, 
 bytes, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """Decides whether a stray folder has expired. Its topic's retention then counts as the request to delete it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Final

@@ -5,8 +5,6 @@ between the two brokers, and then if it is larger. A complete plan for a large c
 Only the topic's criterion changes from move to move, so a sample is sorted by the others only once.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from math import ceil

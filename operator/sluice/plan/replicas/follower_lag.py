@@ -3,8 +3,6 @@
 Only replicas that are out of sync are measured. The others have every record that consumers can read.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple

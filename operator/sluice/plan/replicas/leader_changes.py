@@ -4,8 +4,6 @@ The busiest broker hands over the leadership that relieves it most, so that few 
 partitions is too hot for the broker that could take it, that broker may hand on some of its own to make room.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import defaultdict
 from typing import Final

@@ -1,7 +1,5 @@
 """Partitions that aren't led by their preferred leader, and those among them that can return to it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The stray folders that a cluster's status lists by name. A broker can have thousands, which wouldn't fit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 

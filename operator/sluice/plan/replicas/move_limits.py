@@ -7,8 +7,6 @@ If producers use up a broker's throttle, none of its moves advances. So moves be
 left. If the traffic wasn't known then, or has risen since, some moves are cancelled, and begin again later.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field

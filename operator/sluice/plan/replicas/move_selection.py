@@ -8,8 +8,6 @@ A broker's load is its bytes, relative to its disk's size. Each replica counts a
 few records are spread, too; where nothing is known of sizes, only the number counts.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence

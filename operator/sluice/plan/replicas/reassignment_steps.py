@@ -4,8 +4,6 @@ Earlier steps are read back from Kafka, where Sluice's moves and throttles have 
 (`sluice.plan.replicas.throttles`). A broker's replicas are recorded before other brokers take them over.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

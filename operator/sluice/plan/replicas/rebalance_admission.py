@@ -1,7 +1,5 @@
 """The values of the rebalance annotation that admission accepts, and that the operator acts on."""
 
-from __future__ import annotations
-
 from sluice.api.body import Body, annotations_of, spec_of
 from sluice.api.objects import Cluster
 from sluice.api.placement import REBALANCE_ANNOTATION

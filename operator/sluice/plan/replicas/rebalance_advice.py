@@ -4,8 +4,6 @@ Advice takes a much larger imbalance than a rebalance leaves, so that it doesn't
 The first step of the rebalance is then planned, because advice that changes nothing would remain for ever.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache

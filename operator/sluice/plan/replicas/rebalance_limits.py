@@ -1,7 +1,5 @@
 """Sentences about what remains unbalanced when a rebalance has done all that it can, and why."""
 
-from __future__ import annotations
-
 from functools import cache
 from statistics import fmean
 

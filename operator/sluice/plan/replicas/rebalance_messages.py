@@ -1,7 +1,5 @@
 """The messages about a rebalance: a malformed request, its beginning, its result, and the advice to start one."""
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence

@@ -4,8 +4,6 @@ The plan is made by the functions that plan the operator's steps. They run witho
 their moves count as done at once, until nothing is left to do.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

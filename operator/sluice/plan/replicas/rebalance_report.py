@@ -1,7 +1,5 @@
 """The operator's answer to ``kubectl sluice rebalance --dry-run``, which is also the command's JSON output."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The options of a rebalance, and the values that describe its plan."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

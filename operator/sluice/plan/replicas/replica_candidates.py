@@ -4,8 +4,6 @@ Each broker's replicas are kept in order of traffic, of weight, and of traffic f
 neighbours of the wanted amount in the first two orders, and one end of the third.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Callable, Container

@@ -5,8 +5,6 @@ further from it. For disks, the emptiest broker takes from the fullest, and neit
 every exchange lowers the excess of traffic, or keeps it and narrows the disks' levels, and the exchanges end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Topics that have more replicas than brokers would remain after a removal or a drain, and who can change that."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Placement of replicas: changing a topic's number of replicas while it stays spread over racks and brokers."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple

@@ -9,8 +9,6 @@ So only content shows that a partition continues a folder's log, and only a reco
 `sluice.plan.replicas.expired_stray_folders` has the rule for records that nobody wants to keep.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ Kafka counts all traffic of a listed replica against the rate, also when the rep
 the lists as soon as its move has ended: otherwise its producers would use up the rate of the remaining moves.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Final

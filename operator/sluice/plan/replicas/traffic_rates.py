@@ -5,8 +5,6 @@ removed something in the same interval. The end offset never goes back, but coun
 interval in which the log was cleaned is valued at its offsets, times the bytes per offset of the other intervals.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

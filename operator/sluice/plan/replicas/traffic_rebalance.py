@@ -14,8 +14,6 @@ reduce, and then continues to a much smaller one (`cluster_load`). Kafka itself 
 move to the last step, the throttle's rate is set.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final

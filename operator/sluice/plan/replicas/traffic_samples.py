@@ -4,8 +4,6 @@ A value is an array with one slot for each partition, because objects for 100,00
 much memory. Slots belong to topic ids, so a topic that was deleted and created again starts without a history.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

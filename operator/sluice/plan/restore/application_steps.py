@@ -1,7 +1,5 @@
 """The steps that applications need before they start against a restored or promoted cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 Workers load this module: it does without the models of the API.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 LEAST_TRACKED_KEYS: Final = 1_500_000

@@ -1,7 +1,5 @@
 """The description of a restore, or of the start of a standby, for its approvers and for the audit log's views."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

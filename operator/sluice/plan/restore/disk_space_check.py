@@ -5,8 +5,6 @@ topic may come back smaller than it was, but it will need that known size again.
 and some sizes are estimates, so workers also stop before a disk is full.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Warnings about metadata that groups had committed with their offsets, and that the new cluster doesn't have."""
 
-from __future__ import annotations
-
 from sluice.plan.archive.application_topics import list_applications
 from sluice.plan.archive.commits import RestorePoint
 from sluice.plan.text import name_items

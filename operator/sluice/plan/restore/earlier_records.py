@@ -3,8 +3,6 @@
 The archive follows Kafka through such an accident, so its newest restore point is complete, but may be nearly empty.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """The plan of a restore: topics, ranges and groups of a restore point, and what users are told about them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

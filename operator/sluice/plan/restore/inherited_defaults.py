@@ -4,8 +4,6 @@ Otherwise, brokers that keep records for a week would delete most of a topic tha
 table that was compacted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 

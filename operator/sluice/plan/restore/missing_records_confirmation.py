@@ -5,8 +5,6 @@ restore point, and that the archive lacks. There can be one in each partition, s
 by their hash. `plan.archive.incomplete_archives` has the entries for missing commits and amendments.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

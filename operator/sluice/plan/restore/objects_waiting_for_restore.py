@@ -1,7 +1,5 @@
 """Whether a cluster's other objects have to wait for its restore."""
 
-from __future__ import annotations
-
 from sluice.api.objects import Cluster
 from sluice.api.restore import ENDED_PHASES
 

@@ -3,8 +3,6 @@
 The newest ledger and the objects' statuses may contain any of these ids.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Calculates a restore's progress from its workers' positions, and at the end the groups' translated offsets."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from datetime import datetime
 from typing import Final

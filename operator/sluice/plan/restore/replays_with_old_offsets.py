@@ -1,7 +1,5 @@
 """Refusals and warnings for ReplayJobs that would use offsets from before a restore, which name other records now."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Final

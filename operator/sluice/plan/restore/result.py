@@ -1,7 +1,5 @@
 """The result of the restore step in a cluster's reconciliation."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

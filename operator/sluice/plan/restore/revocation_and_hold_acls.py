@@ -3,8 +3,6 @@
 Valid logins and tokens' subjects aren't among them: Users create theirs again, and would take these for a stranger's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Any, Final

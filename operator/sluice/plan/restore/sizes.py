@@ -1,7 +1,5 @@
 """Estimates a restored topic's size from its bytes in the archive, and from its size in the original cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 

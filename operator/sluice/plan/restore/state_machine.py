@@ -1,7 +1,5 @@
 """The state machine of a restore, which maps its current and its desired state to the next action."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import Enum, StrEnum, auto
 from typing import Final

@@ -1,7 +1,5 @@
 """The status of a restore: its plan's sizes, its progress with speed and time left, and its result."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from datetime import datetime, timedelta
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """Superseded records of compacted topics: which of them a restore leaves out, and what users are told about that."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Decides which topics of the new Kafka cluster can be restored into, and their settings during and after that."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 

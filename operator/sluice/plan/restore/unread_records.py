@@ -10,8 +10,6 @@ for a group that stopped a year ago, the restore keeps at most the partition's s
 Workers load this module: it does without the models of the API.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

@@ -4,8 +4,6 @@ The restore point has the first waiting offsets as those of the `waiting_groups`
 and dismissal has handled. Whatever is beyond those offsets waits again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

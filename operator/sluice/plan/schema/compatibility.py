@@ -3,8 +3,6 @@
 It compiles schemas, which may take seconds: the operator calls it in a thread.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

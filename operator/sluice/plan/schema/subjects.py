@@ -1,7 +1,5 @@
 """Subjects in a registry: their references, their levels, and the Topic that may register in each."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator

@@ -3,8 +3,6 @@
 Only these objects know the topic's previous settings, and they act only through the cluster that they name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from sluice.api.body import Body, status_of

@@ -4,8 +4,6 @@ Whoever decides something by ``cleanup.policy``, ``retention.*`` or the compacti
 only what Kafka does today.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field

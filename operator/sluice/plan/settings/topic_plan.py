@@ -1,7 +1,5 @@
 """A Topic's plan under all constraints on its settings: overrides, class, minimum retentions, a read-only cluster."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Admission warnings for changes to a standby's spec that probably don't have the effect that the user expects."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.body import Body, spec_of

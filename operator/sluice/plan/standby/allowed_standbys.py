@@ -5,8 +5,6 @@ under the archive's *promotion key*. That key is in the index's keyring, which o
 the root key leaves it unchanged, so a primary that returns long after a failover can still check the proof.
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 from collections.abc import Collection, Iterable

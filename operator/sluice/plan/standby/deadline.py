@@ -1,7 +1,5 @@
 """The deadline of a switchover. The standby sets it, but the primary enforces it, because the standby may be down."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.duration import milliseconds

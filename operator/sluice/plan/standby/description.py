@@ -1,7 +1,5 @@
 """The description of a promotion, or of the opening of a standby, for its approvers and for the audit log's views."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The findings and the result of a standby that opens with the records that it has."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

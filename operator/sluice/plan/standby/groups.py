@@ -1,7 +1,5 @@
 """Decides which offsets a standby's consumer groups need, and the commits and deletions that set them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple

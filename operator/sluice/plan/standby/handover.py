@@ -13,8 +13,6 @@ The agreement is the only authority on which cluster is the primary, so it also 
 leaves, for a cluster that takes the archive over without a promotion, and for a previous primary that may be open.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum

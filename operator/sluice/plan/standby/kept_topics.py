@@ -4,8 +4,6 @@ A topic also leaves the archive if an ACL hides it from the primary's operator, 
 standby lists such topics in the agreement, and the primary's operator looks each one up by its name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from typing import Final

@@ -11,8 +11,6 @@ The standby's offsets differ from the primary's, so the search counts every valu
 the key again, that causes a needless refill, but the new value returns with it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The topics and partitions that the archive has records of, but that its last restore point doesn't include."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ nor a group's, means anything for the copy. So the standby stores what it needs 
 loss, which may expire long before somebody decides between the copy and the primary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final

@@ -4,8 +4,6 @@ The map can only be trimmed from its start. A topic that never loses its first r
 therefore keeps the entries of all other topics too. After a refill, that topic needs none of the old entries.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from datetime import datetime, timedelta
 from typing import Final

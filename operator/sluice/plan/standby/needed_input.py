@@ -4,8 +4,6 @@ A restore point's groups can be older than its topics, if an open transaction he
 records since then that these groups will read again. Kafka Streams does that in its repartition topics all the time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -18,8 +18,6 @@ first one (``page``) and the CRC-32 of the one before (``previous``). So a reade
 Workers load this module, so it does without the models of the API.
 """
 
-from __future__ import annotations
-
 import zlib
 from array import array
 from bisect import bisect_right

@@ -1,7 +1,5 @@
 """Whether clients can write to a standby, although its Users have no ACLs."""
 
-from __future__ import annotations
-
 from sluice.api.capabilities import Capability, Works
 from sluice.api.objects import Cluster
 from sluice.plan.external_kafka.capabilities import explain_ignored_acls

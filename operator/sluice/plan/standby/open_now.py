@@ -1,7 +1,5 @@
 """The confirmation ``promote.openNow``, with which a failover opens a standby with the records that it has."""
 
-from __future__ import annotations
-
 import json
 from typing import Final
 

@@ -4,8 +4,6 @@ An opening is a failover that leaves out the one write which makes the standby t
 implied spec, so that it gets its approvals and its records from the code of a failover.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Records that outlived their retention on a standby while the primary was down, and that Kafka deletes afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS

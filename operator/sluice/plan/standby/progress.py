@@ -1,7 +1,5 @@
 """Calculates from the workers' positions how much of the primary a standby has copied."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Whether a standby can be promoted now, and the next step of its promotion."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The state that a standby keeps in its own Kafka cluster: its topics, and the promotion that was approved."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The reasons for which a standby keeps a copy that it would otherwise delete and fill again."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

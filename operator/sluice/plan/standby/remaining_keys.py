@@ -4,8 +4,6 @@ The bucket may be lost by then, so the standby's record has a fingerprint of eac
 topic outlives the key, so a fingerprint depends on a Secret, without which nobody can test a guess.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The report of one reconciliation of a standby that hasn't taken over yet."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime

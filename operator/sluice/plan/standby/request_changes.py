@@ -5,8 +5,6 @@ change with which a failover only gives up more. It loses the approvals too, but
 who has skipped the approvals in a disaster would only have to skip them again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The topics that a standby must not copy, because their ``residency`` doesn't allow the standby's regions."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass

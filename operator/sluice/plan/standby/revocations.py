@@ -3,8 +3,6 @@
 The standby's audit log contains the entries of both clusters. Its own entries about revocations have its Kafka id.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 

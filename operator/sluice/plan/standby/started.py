@@ -1,7 +1,5 @@
 """Whether a cluster is a standby, for the reconcilers of the objects that refer to it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

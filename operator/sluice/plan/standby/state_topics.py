@@ -4,8 +4,6 @@ The groups' offsets come from a restore point. With a newer changelog, an applic
 with newer offsets of Kafka Connect, a connector would skip records. Kafka can't remove the end of a log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 
 from sluice.plan.archive.application_topics import list_state_topics

@@ -1,7 +1,5 @@
 """The status of a standby: while it follows, at its end, and afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from datetime import datetime
 from typing import Final

@@ -1,7 +1,5 @@
 """The partitions to which a failover appends the tail of its restore point."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta

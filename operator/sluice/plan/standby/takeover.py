@@ -5,8 +5,6 @@ before it takes over, a standby notes a token and the time in its record, and it
 The token is the UID of its MessagingCluster, so a clone never repeats an attempt that it has inherited.
 """
 
-from __future__ import annotations
-
 from sluice.plan.standby.handover import Handover
 from sluice.plan.standby.record import StandbyRecord, TakeoverAttempt
 

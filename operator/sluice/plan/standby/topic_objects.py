@@ -1,7 +1,5 @@
 """The differences between a standby's Topic objects and the copied topics, which these objects adopt at a promotion."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from sluice.api.topic import TopicSpec

@@ -6,8 +6,6 @@ only if the archive has been read and can replace it, or if the primary has conf
 The archive can't replace a copy with records that the primary has lost, so only a person or an Erasure removes that.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

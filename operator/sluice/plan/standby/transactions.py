@@ -1,7 +1,5 @@
 """The open transactions of a primary: the long ones that a switchover would abort, and those that it has aborted."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ That happens if the primary loses its committed offsets, or if Sluice loses its 
 deletes all groups causes the same, so a switchover, which reads the groups of the closed primary, ignores these.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

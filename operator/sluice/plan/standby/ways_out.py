@@ -1,7 +1,5 @@
 """The confirmations that a blocker of a failover offers: giving up its topics, or opening the standby now."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 

@@ -4,8 +4,6 @@ A tenant has those that begin with its prefixes. Another namespace has those tha
 namespace has all, since people who may write there may also change the list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 Specs aren't parsed into models: thousands are scanned at once, and an unreadable spec still uses names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Distinguishes topics that Sluice created from adopted topics, which lose no data without a confirmation."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ With a class, a confirmation counts once: the status remembers those that were s
 Without one, it counts until the spec is applied. If Kafka keeps more after that, Kafka may know a newer spec.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Changes that a topic needs: its spec compared with its state in Kafka."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

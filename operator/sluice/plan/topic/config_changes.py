@@ -1,7 +1,5 @@
 """Configuration of a topic: what must be changed, and which of it would have Kafka remove records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 

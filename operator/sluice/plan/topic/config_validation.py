@@ -1,7 +1,5 @@
 """Finds topic settings that Kafka's own definitions would reject, and suggests the correct names and values."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Iterable, Iterator, Mapping

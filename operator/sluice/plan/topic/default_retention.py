@@ -4,8 +4,6 @@ A change is judged topic by topic, as if it were made on each topic that uses th
 (`sluice.plan.topic.config_changes`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

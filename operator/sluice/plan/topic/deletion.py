@@ -1,7 +1,5 @@
 """The decision whether a topic in Kafka is deleted with its object."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Checks that a topic's replication and its producers provide the guarantee in its ``delivery`` field."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

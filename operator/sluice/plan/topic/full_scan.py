@@ -1,7 +1,5 @@
 """Decides when a topic's full scan is due, sums up its result, and finds the schema versions still in the topic."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

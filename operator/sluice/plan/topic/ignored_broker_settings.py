@@ -5,8 +5,6 @@ cordoned (KIP-1066), since that is a dynamic setting too. It also reports its ow
 inherits one, so a change that deletes records on the other brokers could look harmless, and need no confirmation.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Records that a topic's retention doesn't reach: in stray folders, on unused volumes, and on brokers that are down."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -7,8 +7,6 @@ A record that is dated far ahead keeps all later ones beyond ``atMost``. A topic
 so one search after its settings have changed is enough, and further ones only while there is a finding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Final

@@ -1,7 +1,5 @@
 """Finds the partitioner that explains where a producer put its keys, and compares it with the declared one."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field

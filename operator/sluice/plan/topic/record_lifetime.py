@@ -1,7 +1,5 @@
 """The shortest and longest lifetime in Kafka of a record that is written now, according to its topic's settings."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The users who deleted a Topic, or confirmed a shorter retention, as admission has recorded them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The results of checking a topic's records for retention, which `until_consumed` and `misdated_records` share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

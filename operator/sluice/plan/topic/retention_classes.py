@@ -1,7 +1,5 @@
 """Derives the topic settings that implement a retention class, and checks how Topics and clusters use classes."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The retention report, which shows how long each topic of a Kafka cluster keeps records, and by which class."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Settings by which a topic keeps less than before, and the confirmation that they need."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Estimates how many records and bytes a shorter retention deletes, and which consumers still need them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Admission warnings for changes of a Topic that are stored, but that Sluice applies only with a confirmation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final
 

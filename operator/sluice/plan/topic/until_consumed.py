@@ -4,8 +4,6 @@ Kafka's own retention is the cap, and Sluice deletes what is older than ``keep``
 away, slow or mistaken about a partition costs disk space, and no record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Changes that a user needs: its ACLs and quotas compared with the present state."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby

@@ -1,7 +1,5 @@
 """The resources that an ACL applies to."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.plan.kafka_types import AclBinding

@@ -4,8 +4,6 @@ Such a cluster allows everything on a resource without ACLs. The first ACL on it
 clients.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """Decides from a User's status and Secret whether Sluice created its principal."""
 
-from __future__ import annotations
-
 import enum
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ The User's status remembers what is done, since GitOps tools may replace a workl
 whether the restart that is due has begun, so a restart that is repeated after an interruption changes nothing.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

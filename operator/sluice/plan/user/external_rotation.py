@@ -4,8 +4,6 @@ A principal's name is never used twice: Kafka leaves connections open when their
 their ACLs back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

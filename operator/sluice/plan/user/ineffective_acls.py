@@ -4,8 +4,6 @@ Their names match nothing, as other tools write them (``orders-*``). Or Kafka ne
 kind of resource (``Write`` on a Group). Or their hosts differ from the text that Java prints for a client's address.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -3,8 +3,6 @@
 broker_image/README.md has the contract with the brokers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Previous logins that will end while clients still use them, and the time at which Sluice begins to warn of that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -3,8 +3,6 @@
 broker_image/README.md has the contract with the brokers.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping

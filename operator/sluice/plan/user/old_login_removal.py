@@ -1,7 +1,5 @@
 """Decides when a previous login ends: once all brokers report it unused, after ``maxOverlap``, or when it expires."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The sentences on the use of an open listener, from its status."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Final
 

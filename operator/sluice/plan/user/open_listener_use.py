@@ -5,8 +5,6 @@ Only brokers' own reports count as evidence, because a broker sees every connect
 client comes or goes, but not while it stays connected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final

@@ -1,7 +1,5 @@
 """Decides whether an open listener may act as a User, and explains why not."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

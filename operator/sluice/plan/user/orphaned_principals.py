@@ -1,7 +1,5 @@
 """Principals whose logins or tokens Kafka accepts, though they have no User."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable
 

@@ -1,7 +1,5 @@
 """Users whose clients may still have a certificate that Strimzi issued, with the User's plain name as its subject."""
 
-from __future__ import annotations
-
 from sluice.api.body import Body, status_of
 from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Cluster, User

@@ -1,7 +1,5 @@
 """Reasons to refuse a User: its name, or permissions that only Users in the cluster's own namespace may have."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The rules for a User that takes over the credentials of a deleted User, and the messages about that."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION

@@ -1,7 +1,5 @@
 """The reasons of the ``ClientsRestarted`` condition that somebody has to act on."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.reasons import Reason

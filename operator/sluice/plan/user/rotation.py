@@ -4,8 +4,6 @@ Kafka knows which logins are valid and when the last revocation was, and the Sec
 Secret nor a status from a backup can make a revoked login valid again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from datetime import datetime, timedelta

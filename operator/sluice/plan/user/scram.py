@@ -1,7 +1,5 @@
 """SCRAM passwords in Kafka: their mechanism, and the iterations by which Sluice recognizes its own."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

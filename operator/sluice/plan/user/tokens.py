@@ -4,8 +4,6 @@ In Kafka, ACLs give a subject to a principal and revoke its older tokens. There 
 ``kubernetes/system:serviceaccount:shop:billing``. broker_image/README.md has the contract with the brokers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime

@@ -5,8 +5,6 @@ The time between the previous reports and a broker's start is a gap, because the
 that time. A short gap is left out of the period, and a long gap or a use begins the period again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final

@@ -4,8 +4,6 @@ Clients of such a User usually have its name in their configuration. So a new pa
 the same name, and only a revocation changes the name.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterable
 from dataclasses import replace

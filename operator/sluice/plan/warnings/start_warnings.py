@@ -1,7 +1,5 @@
 """Warnings about where a reader starts. Copies, Redrives, Rewinds, start positions and searches all use these."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ Releases up to 0.4.0 store only the texts, and drop the codes from a plan that t
 `translate_released_warning` is the only function that reads the wording of a warning.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final

@@ -6,10 +6,9 @@ code that finds the problem, as a function with the decorator `warning_sentence`
 Workers load this module: it does without the models of the API.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
+from annotationlib import Format
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum, StrEnum
@@ -177,7 +176,8 @@ def warning_sentence[**Values](code: WarningCode) -> Callable[[Callable[Values, 
     """Decorate a function that makes a sentence from values, so that it returns the whole warning."""
 
     def decorate(describe: Callable[Values, str]) -> Callable[Values, ReplayWarning]:
-        signature = inspect.signature(describe)
+        # An annotation may refer to a class that is imported only for type checking.
+        signature = inspect.signature(describe, annotation_format=Format.FORWARDREF)
 
         @functools.wraps(describe)
         def build_warning(*args: Values.args, **kwargs: Values.kwargs) -> ReplayWarning:

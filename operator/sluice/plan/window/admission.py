@@ -1,7 +1,5 @@
 """Admission rules for deletion windows: reject a new Topic whose topic is in one, and warn of long windows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 

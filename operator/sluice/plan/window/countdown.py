@@ -1,7 +1,5 @@
 """Calculates when a deletion window ends. A write restarts the countdown, and a minimum retention can extend it."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from sluice.api.deleted_topic import DeletedTopicStatus

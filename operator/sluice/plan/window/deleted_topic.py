@@ -1,7 +1,5 @@
 """The DeletedTopic that a Topic leaves behind, and the Topic that restores it."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping, Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Saves the offsets of groups that read a topic in its deletion window, because Kafka expires idle groups' offsets."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Mapping
 from datetime import timedelta

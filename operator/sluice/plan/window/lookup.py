@@ -1,7 +1,5 @@
 """Looks up and interprets DeletedTopics for the other reconcilers, for admission and for commands."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

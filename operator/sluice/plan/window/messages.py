@@ -1,7 +1,5 @@
 """Messages for the condition of a DeletedTopic."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from sluice.api.deleted_topic import Restoration

@@ -4,8 +4,6 @@ A minimum retention uses the present ``atLeast`` of its class, so the cluster's 
 lower ``keep`` counts only with a new confirmation in the class.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The restore of a topic from its deletion window: its previous settings, and the time for consumers to catch up."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime, timedelta
 from typing import Final

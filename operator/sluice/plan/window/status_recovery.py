@@ -1,7 +1,5 @@
 """A window's changes in Kafka, recorded so that they survive a restore of the DeletedTopic without its status."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Iterable, Mapping

@@ -4,8 +4,6 @@ A window shares nothing with a hold, so neither undoes the other: a hold empties
 ``Delete`` and ``AlterConfigs``, a window lifts the limits and denies ``Write``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta

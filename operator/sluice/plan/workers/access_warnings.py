@@ -1,7 +1,5 @@
 """The sentences of warnings about the credentials and quotas of workers. ``noun`` is the word for their owner."""
 
-from __future__ import annotations
-
 from sluice.plan.warnings.warning_codes import WarningCode, warning_sentence
 
 

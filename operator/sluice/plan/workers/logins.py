@@ -5,8 +5,6 @@ never again. The next login is created before the last is revoked, so that worke
 only the name and age of the login in the workers' Secret, and the names that Kafka knows.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Collection

@@ -3,8 +3,6 @@
 A worker is its container. Its pod may have sidecars, which outlive it and have exit codes of their own.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence

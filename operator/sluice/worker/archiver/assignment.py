@@ -15,8 +15,6 @@ The writer needs these permissions in Kafka, and no others:
   every group has a coordinator.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Turns a Fetch response into the contents of chunks, which are complete and verified batches of committed records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,7 +1,5 @@
 """The writer's time, which dates commits and restore points, and chooses the day's keys."""
 
-from __future__ import annotations
-
 import time
 from typing import Final
 

@@ -12,8 +12,6 @@ If a partition or a broker fails, only the affected partitions pause. Any other 
 session starts from the last commit in the bucket, so nothing in memory has to be repaired.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

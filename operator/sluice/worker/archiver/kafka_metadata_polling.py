@@ -1,7 +1,5 @@
 """Polls Kafka for the archive writer: its topics' leaders, offsets and settings, and the data for a restore point."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field

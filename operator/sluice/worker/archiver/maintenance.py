@@ -1,7 +1,5 @@
 """The process of a maintenance Job. It prints its progress, and its termination message has the result."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from functools import lru_cache

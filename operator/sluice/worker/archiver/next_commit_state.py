@@ -9,8 +9,6 @@ proposes the next point.
 `plan.archive.purged_records` the records that Kafka Streams deletes.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -6,8 +6,6 @@ report which group wrote the records. So outside the tail, all groups get their 
 watermarks the point includes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple

@@ -14,8 +14,6 @@ number, and the bucket refuses to create a name twice. For example:
 A writer that has been fenced never fences back. Otherwise two writers could take the archive from each other forever.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -3,8 +3,6 @@
 Its exit codes and its termination message are those of a replay's worker.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging

@@ -1,7 +1,5 @@
 """Asks Kafka whether the records that a repartition topic has lost were processed by its application."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

@@ -8,8 +8,6 @@ The writer reads the offsets behind the transaction twice. It first follows the 
 copies the committed batches, if there are any. Consecutive restore points share the chunks of their tails.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

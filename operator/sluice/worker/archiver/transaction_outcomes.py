@@ -3,8 +3,6 @@
 Only a ``read_uncommitted`` Fetch returns these records, and it doesn't report which of them were aborted.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Lag of a consumer group in the target cluster, measured by the worker that waits for the group."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -1,7 +1,5 @@
 """Replays records with their original timing, so that they are sent as far apart as their timestamps are."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final

@@ -5,8 +5,6 @@ one, all that the others commit meanwhile would reach the consumer at once. So a
 next transaction only when those have ended that were open after its last commit.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import defaultdict
 from collections.abc import Iterable, Sequence

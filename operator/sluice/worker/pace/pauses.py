@@ -1,7 +1,5 @@
 """Pauses of a worker: while a consumer group lags, or while brokers throttle the worker."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass

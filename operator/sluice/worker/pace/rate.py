@@ -3,8 +3,6 @@
 The limits are in a file that may change while the worker runs.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import math

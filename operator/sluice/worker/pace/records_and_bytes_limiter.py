@@ -4,8 +4,6 @@ A ``read_committed`` consumer gets a whole transaction at once. So a transaction
 that would be more than a portion together are split.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -3,8 +3,6 @@
 Adjacent chunks are read with one request.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, suppress

@@ -1,7 +1,5 @@
 """Joins a partition's small chunks across commits, so that a request to Kafka carries many commits' records."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

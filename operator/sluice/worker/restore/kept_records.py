@@ -3,8 +3,6 @@
 The last records of most keys lie close together near the partition's end, so blocks with many of them are bitmaps.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from typing import TYPE_CHECKING, Final
 

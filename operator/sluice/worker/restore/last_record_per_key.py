@@ -6,8 +6,6 @@ pass continues with the other keys. A *round* consists of passes until all keys 
 found fill their share of the memory. These records are then copied, and the rest waits for another round.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from typing import Final

@@ -4,8 +4,6 @@ A session merges small batches too, but for one partition at a time. With a thou
 its calls to numpy is several times that of the records.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """Opens the archive for a restore's worker from mounted files, and keeps its state from one session to the next."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The files that the operator keeps up to date for a restore's workers, in the folder of ``--archive``."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field

@@ -4,8 +4,6 @@ One task walks along the commits for all partitions, and fills their queues; `Re
 standby follows a growing archive with the same steps (`worker.standby.source`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -5,8 +5,6 @@ since most clients append headers, but last with SmallRye, which puts new header
 With Kafka Streams the latest headers count, because its dead letter has the key and value from the topic read last.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 

@@ -1,7 +1,5 @@
 """Validates and reads the values of whole batches, each with the version of the schema that wrote it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, lru_cache
 from itertools import repeat

@@ -1,7 +1,5 @@
 """Decompresses batches, selects and changes their records, and packs the records into new batches."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ Each worker knows only its own partitions, and of the target only the partition 
 is known there by its provenance, or by an id: a header, or a field of its value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """Compact tables for deduplication, which store keys as hashes and offsets as intervals to save memory."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

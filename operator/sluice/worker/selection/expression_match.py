@@ -1,7 +1,5 @@
 """Selection of records by an expression, one by one. Only the parts that the expression names are read."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Changes of headers: what a replay drops, renames, and adds to mark where a record comes from."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import Final

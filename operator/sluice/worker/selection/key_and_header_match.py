@@ -1,7 +1,5 @@
 """Selection of records by a replay's rules, evaluated for many records at once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache, lru_cache, partial
 from itertools import repeat

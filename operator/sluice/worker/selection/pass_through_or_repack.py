@@ -1,7 +1,5 @@
 """Turns fetched batches into batches for the target: unchanged where possible, otherwise opened and repacked."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

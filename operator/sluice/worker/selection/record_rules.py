@@ -1,7 +1,5 @@
 """The rules in a worker's plan that apply to single records. Without any rules, whole batches are copied."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final

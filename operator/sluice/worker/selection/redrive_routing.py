@@ -1,7 +1,5 @@
 """Routing in a redrive: each dead letter goes to the partition of its key or of its headers, or is left out."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace

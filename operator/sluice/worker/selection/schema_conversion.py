@@ -1,7 +1,5 @@
 """The last steps before records are written: translate their schema ids or migrate their values, then validate."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache
 from typing import Any, Final

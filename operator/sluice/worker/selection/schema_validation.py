@@ -3,8 +3,6 @@
 A value is cut out only of records that all other rules take.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Batches selected for the target, with the position after them and the counts of what was left out."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple

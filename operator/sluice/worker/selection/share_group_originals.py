@@ -4,8 +4,6 @@ Kafka writes a pointer with neither key nor value, or a copy with only key and v
 no headers but Kafka's own, which name the original.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from enum import Enum, auto
 from typing import Final

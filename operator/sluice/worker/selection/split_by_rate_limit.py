@@ -1,7 +1,5 @@
 """Splits records into the portions that a worker's `MaximumRate` allows in one transaction."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Choice of each record's target partition, where its source partition has several."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol

@@ -1,7 +1,5 @@
 """Goes through the archive commits that a standby's partitions haven't copied yet, and yields their chunks."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable, Container, Mapping, Sequence
 from contextlib import aclosing
 from operator import attrgetter

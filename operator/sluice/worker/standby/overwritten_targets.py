@@ -4,8 +4,6 @@ A worker notices lost records when a batch gets an offset that was already used.
 that finding, its aborted records fill the gap, and the next worker's batches get plausible offsets again.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Final, NamedTuple
 

@@ -6,8 +6,6 @@ partition, but copies nothing beyond its limit. A new restore point raises that 
 return to the first commit that isn't copied completely. So nothing is read again while restore points have stopped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 
 from sluice.kafka.records.leader_epochs import UNKNOWN

@@ -1,7 +1,5 @@
 """The session of a standby's worker, which never finishes, and adds to the offset map in each transaction."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

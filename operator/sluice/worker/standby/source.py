@@ -8,8 +8,6 @@ The source reads ahead of what the session has written. So each `RestoreNote` wa
 true, and the session collects it once the partition's position has reached that offset.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import defaultdict, deque

@@ -1,7 +1,5 @@
 """Stories of the catalog. test_catalog_model.py holds its answers to a model."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

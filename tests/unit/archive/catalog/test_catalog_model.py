@@ -1,7 +1,5 @@
 """The catalog answers as a list of all chunks would, for drawn histories."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 

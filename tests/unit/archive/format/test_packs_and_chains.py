@@ -1,7 +1,5 @@
 """Packs and sealed objects resist changes, and the chains have one head that can be found."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Keyrings: made once, locked long enough, destroyed for good, and never lost by a kill or a race."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import itertools

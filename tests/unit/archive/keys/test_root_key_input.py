@@ -1,7 +1,5 @@
 """Root keys as people give them, and the ways into a key manager."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

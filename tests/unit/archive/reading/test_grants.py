@@ -1,7 +1,5 @@
 """Grants: the next chunks of each partition, within a Secret's size, and nothing that wasn't planned."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import random

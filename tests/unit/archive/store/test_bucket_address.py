@@ -1,7 +1,5 @@
 """Addresses as people type them, and the settings that they give. No test here sends a request."""
 
-from __future__ import annotations
-
 import json
 import os
 from datetime import timedelta

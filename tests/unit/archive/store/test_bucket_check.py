@@ -1,7 +1,5 @@
 """The check of a bucket, and what users read when a store fails."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import traceback

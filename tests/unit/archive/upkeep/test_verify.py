@@ -1,7 +1,5 @@
 """`verify_archive` finds each kind of damage, names what it costs, and goes on."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """``topic produce`` writes nothing to a topic whose promises it can't keep."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Printed records stay text, and their keys can be told apart."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -1,7 +1,5 @@
 """A timeline in a terminal, and the flags of its command."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace

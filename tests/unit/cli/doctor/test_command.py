@@ -1,7 +1,5 @@
 """The doctor as a command: what people and programs read, and what it does without permissions."""
 
-from __future__ import annotations
-
 import base64
 import tarfile
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Typical flags of ``sluice replay create``, for a Copy and for a Rewind."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.cli.replay.create import ReplayFlags

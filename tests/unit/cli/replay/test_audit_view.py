@@ -1,7 +1,5 @@
 """What is said of a replay afterwards: every fact in words, in the order in which things happened."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

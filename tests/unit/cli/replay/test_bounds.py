@@ -1,7 +1,5 @@
 """Ends of ranges as people type them."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

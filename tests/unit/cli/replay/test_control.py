@@ -1,7 +1,5 @@
 """Whether what ``sluice replay`` asks for would come to something follows from the object alone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any

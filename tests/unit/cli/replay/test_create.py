@@ -1,7 +1,5 @@
 """What ``sluice replay create`` makes follows from its flags alone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The help of ``replay create`` lists its flags in groups."""
 
-from __future__ import annotations
-
 import re
 
 import typer.main

@@ -1,7 +1,5 @@
 """What ``sluice replay`` shows follows from the object alone."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 from typing import Any

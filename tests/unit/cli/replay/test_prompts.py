@@ -1,7 +1,5 @@
 """Questions before a replay is created: a number that may be a time, skipped records, dead letters sent twice."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """A Rewind of single partitions, such as one that skips a poison record."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """``sluice replay watch`` says how far a replay is, whoever reads it, and ends with 0 only for what was asked for."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The MessagingCluster ``ns/demo``, whose nodes Sluice runs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.simulated_engine.world import World

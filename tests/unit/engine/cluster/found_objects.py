@@ -1,7 +1,5 @@
 """Kubernetes objects that a cluster finds under its own names."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A cluster's nodes, and the objects that Kubernetes has for them."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Nodes with real certificates: who trusts whom while a cluster gets from one certificate authority to another."""
 
-from __future__ import annotations
-
 import copy
 from datetime import timedelta
 from typing import Any

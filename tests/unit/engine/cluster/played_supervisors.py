@@ -1,7 +1,5 @@
 """A stub of the brokers' supervisors, which reports stray folders."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from sluice.plan.replicas.stray_folders import StrayFolder

@@ -1,7 +1,5 @@
 """A cluster whose broker 2 has stray folders, and the step that deletes them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from harness.simulated_engine.world import CLUSTER, World

@@ -1,7 +1,5 @@
 """Load balancers with several addresses: the one that brokers tell clients stays, as long as it is among them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

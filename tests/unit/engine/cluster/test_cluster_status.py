@@ -1,7 +1,5 @@
 """A cluster's status when a disk is full, and when there are several problems at the same time."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Changes of the controllers that can't be made, or whose result isn't known."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import AsyncMock

@@ -1,7 +1,5 @@
 """Brokers' disks: measured also while nodes are restarted, and never an old number as if it were true."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

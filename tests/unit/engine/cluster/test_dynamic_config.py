@@ -1,7 +1,5 @@
 """The dynamic configuration of a cluster is brought to its spec, and removes no records without a word."""
 
-from __future__ import annotations
-
 import random
 from contextlib import suppress
 from typing import Any

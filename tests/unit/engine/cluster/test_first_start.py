@@ -1,7 +1,5 @@
 """A cluster that can't begin as it was created, since its StorageClass is wrong or there are too few machines."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """CAs that come from outside: put into a Secret by hand, or brought back by a restore."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """How a cluster's nodes, and the operator, get from one certificate authority to another."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The order in which a spec has listeners and node pools means nothing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.objects import Cluster, parse

@@ -1,7 +1,5 @@
 """Log levels reach the nodes through a file that changes no pod, and a condition reports what the nodes use."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import AsyncMock

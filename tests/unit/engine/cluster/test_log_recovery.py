@@ -1,7 +1,5 @@
 """A broker that recovers its logs is slow, and one that makes no progress hangs."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from unittest.mock import Mock
 

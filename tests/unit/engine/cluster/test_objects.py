@@ -1,7 +1,5 @@
 """Whose the objects are that a cluster finds under its names."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World, refuse_writes, spy_on

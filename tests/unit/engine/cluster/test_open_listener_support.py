@@ -1,7 +1,5 @@
 """A listener without authentication may be given to a User only after every node has reported its support."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import AsyncMock

@@ -1,7 +1,5 @@
 """A paused cluster that is stopped doesn't say that it serves, nor do others try to connect to it."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """What isn't there is named once, and what can't be looked at is taken to be there."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What the API server has against a pod template is told in the fields of the cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock
 

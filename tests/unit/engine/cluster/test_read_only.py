@@ -1,7 +1,5 @@
 """The probe and clients in use stop writing when their cluster turns read-only."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 from harness.simulated_engine.world import CLUSTER, World, keep_unknown_fields

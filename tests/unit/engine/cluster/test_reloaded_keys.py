@@ -1,7 +1,5 @@
 """Certificates and CAs of a cluster with ``spec.keys``: who trusts whom after every write, and who is restarted."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from datetime import timedelta

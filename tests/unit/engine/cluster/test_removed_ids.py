@@ -1,7 +1,5 @@
 """A pool's removedIds remove the brokers that they list, and a mistake removes none, also without the webhook."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.api.cluster import NodePool

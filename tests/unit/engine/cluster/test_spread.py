@@ -1,7 +1,5 @@
 """Warnings of a zone or machine whose loss would stop the cluster: conditions, the metric and the doctor."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """What follows from what one look at a cluster has found out."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.engine.cluster.step_values import NodeDecision, NodesView

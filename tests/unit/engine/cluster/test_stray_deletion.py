@@ -1,7 +1,5 @@
 """The request to delete stray folders: what it deletes, what ends it, and that it never runs later."""
 
-from __future__ import annotations
-
 import random
 from contextlib import suppress
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Stray folders: when brokers are asked, what is deleted, when replicas return, and what an Erasure lists."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

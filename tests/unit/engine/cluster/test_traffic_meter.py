@@ -1,7 +1,5 @@
 """How long a request waits for a measurement of the traffic."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace

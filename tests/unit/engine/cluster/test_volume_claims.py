@@ -1,7 +1,5 @@
 """Claims that grow, and that get the spec's labels, annotations and attributes. Tests play the storage driver."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.engine.cluster.volume_growth import grow_volumes

@@ -1,7 +1,5 @@
 """Pools with ``zones``, and the default spread of new nodes."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster's real StatefulSets and claims on machines in three zones. Tests play the scheduler and the provisioner."""
 
-from __future__ import annotations
-
 from sluice.engine.cluster.observation import ensure_nodes, observe_cluster
 from sluice.manifests import labels
 from tests.unit.engine.cluster.clusters import DEMO, POOL, load_objects

@@ -1,7 +1,5 @@
 """A certificate's date and copies stay true, or the audit log gets a correction."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from datetime import timedelta
 

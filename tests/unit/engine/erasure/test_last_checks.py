@@ -1,7 +1,5 @@
 """Changes that arrive while an erasure is about to write its tombstones."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

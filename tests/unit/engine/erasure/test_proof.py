@@ -1,7 +1,5 @@
 """What looks erased from one place, and isn't: on another replica, in another Kafka, in a file, or in a later copy."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Erasures against Kafka's logs: they never say more than is true, whenever the operator dies."""
 
-from __future__ import annotations
-
 import base64
 import hmac
 import itertools

@@ -1,7 +1,5 @@
 """The search for a key in fetched batches."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

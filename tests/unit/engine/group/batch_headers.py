@@ -1,7 +1,5 @@
 """Record batches that have a header only: enough for those who don't open them."""
 
-from __future__ import annotations
-
 from crc32c import crc32c
 
 from sluice.kafka.records.batch import ATTRIBUTES_AT, FRAME_BYTES, HEADER

@@ -1,7 +1,5 @@
 """Rewinds that the scan of a group hasn't seen yet."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

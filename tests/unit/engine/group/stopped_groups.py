@@ -1,7 +1,5 @@
 """Groups whose members have stopped, before and after their offsets expire."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Groups slow their producers step by step, and release them: both reconcilers, with a Kafka in memory."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """A cluster is deleted or becomes read-only while a User is slowed: the limit ends, or the User says how to end it."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

@@ -1,7 +1,5 @@
 """The operator dies at any write, people act while it is away, and no step is too large and no limit stays."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from itertools import count, pairwise

@@ -1,7 +1,5 @@
 """The deletion of a ConsumerGroup: its group stays, unless the object asks otherwise and may do so."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

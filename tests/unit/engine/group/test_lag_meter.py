@@ -1,7 +1,5 @@
 """Fetched batches as runs: markers, aborted and compacted records are nothing to read."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kafka.record.default_records import DefaultRecordBatchBuilder

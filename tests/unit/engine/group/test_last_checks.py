@@ -1,7 +1,5 @@
 """Changes that arrive while Sluice is about to delete a consumer group or to overwrite its offsets."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from functools import partial

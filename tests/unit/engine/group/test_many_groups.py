@@ -1,7 +1,5 @@
 """Thousands of groups: statuses wait for their turn while lag is measured, and what is kept of a group is small."""
 
-from __future__ import annotations
-
 import json
 from datetime import timedelta
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """No group skips or repeats records through Sluice without being told."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.journal import ledger

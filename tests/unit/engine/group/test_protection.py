@@ -1,7 +1,5 @@
 """Offsets that vanish: restored if they expired, and left alone if their group or their topic was deleted."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

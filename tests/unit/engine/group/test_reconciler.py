@@ -1,7 +1,5 @@
 """Consumer groups: one group's trouble stays its own, and what isn't known isn't kept."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A restore follows the Rewinds that came after its snapshot, and skips records that are no snapshots."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Settings of share groups: older versions, read-only clusters, and operators that die."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """``kubectl sluice group snapshot`` succeeds only if offsets were kept."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

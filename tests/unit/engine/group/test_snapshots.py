@@ -1,7 +1,5 @@
 """Snapshots of groups: taken on time and on request, whole or missing, removed when old, and cheap in between."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Where a group starts for a time, on partitions with markers, backfills, undated records and records dated ahead."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """Where groups start: a commit of the group itself always counts, and another Kafka is another beginning."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

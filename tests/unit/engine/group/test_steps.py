@@ -1,7 +1,5 @@
 """Steps of the ConsumerGroup reconciler: their reports become the status, and their failures stay their own."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Producers and consumers with both reconcilers, which run only when woken or when they asked."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """RetentionHolds on a Kafka in memory: create them, release them, and read their effects."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

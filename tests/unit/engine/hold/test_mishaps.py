@@ -1,7 +1,5 @@
 """Retention holds when other things happen at the same time: outages, restores, uninstalling, other holds."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -3,8 +3,6 @@
 ``SLUICE_TEST_HISTORIES=5000`` draws more of them.
 """
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Mapping

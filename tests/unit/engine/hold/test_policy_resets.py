@@ -1,7 +1,5 @@
 """Another tool resets the ``cleanup.policy`` of a held topic: the hold is broken, and nothing else looks like that."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from types import SimpleNamespace
 

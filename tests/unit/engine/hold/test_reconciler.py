@@ -1,7 +1,5 @@
 """Retention holds against a Kafka in memory: what is held stays held, whenever the operator dies."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What is remembered of the probe's measurements."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from sluice.api.objects import Key

@@ -1,7 +1,5 @@
 """The probe goes on, whatever happens to one round of it; only the leader probes."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Which clusters are probed, and through which brokers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Sample entries of the replay ledger."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from sluice.api.replay_plan import PartitionRange, ReplayPlan

@@ -1,7 +1,5 @@
 """Find words in a replay's messages that suggest a loss of records."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

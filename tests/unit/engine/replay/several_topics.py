@@ -1,7 +1,5 @@
 """The topics of a shop, and the spec of a replay that copies several of them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.simulated_engine.world import World

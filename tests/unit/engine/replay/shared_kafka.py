@@ -1,7 +1,5 @@
 """Several MessagingClusters that lead to the same Kafka."""
 
-from __future__ import annotations
-
 from harness.simulated_engine.world import CLUSTER, World
 from sluice.api.objects import Key
 from tests.unit.engine.replay.replays import JOB

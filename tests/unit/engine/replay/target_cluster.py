@@ -1,7 +1,5 @@
 """A second cluster, as the target of a Copy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

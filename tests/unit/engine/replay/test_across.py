@@ -1,7 +1,5 @@
 """A Copy to another cluster: what is kept where, who may do what, and what becomes of it when one of them is away."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

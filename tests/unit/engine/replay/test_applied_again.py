@@ -1,7 +1,5 @@
 """A ReplayJob that is applied again, or under another name: what is done is done, and what isn't is said."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

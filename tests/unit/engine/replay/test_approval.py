@@ -1,7 +1,5 @@
 """A replay that needs approval: nothing is made for it before, everything about it is in the audit first."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """An object that goes on with what another one has begun needs approvals for what that one didn't ask for."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

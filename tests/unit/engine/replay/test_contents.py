@@ -1,7 +1,5 @@
 """What is in records stays with the ReplayJob: audit and ledger have none of it, and dry runs don't answer for it."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

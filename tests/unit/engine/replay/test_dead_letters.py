@@ -1,7 +1,5 @@
 """A Redrive in the operator: what its workers are told and may do, and what is told of its end."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A replay that an earlier release began keeps that release's rules for expressions, or stops and says so."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The ledger: what stands in it isn't taken back by who comes late, and isn't kept where it may get lost."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

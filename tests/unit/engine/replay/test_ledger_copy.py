@@ -1,7 +1,5 @@
 """The operator's copy of the ledger gives the answers that a read of the whole topic gives."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The ledger has how old the records of a frozen range are, so that workers notice if others took their place."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 

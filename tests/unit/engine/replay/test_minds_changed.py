@@ -3,8 +3,6 @@
 Whatever happens, no record comes twice, and a replay that is completed has copied all that it was asked for.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from typing import Any, Final

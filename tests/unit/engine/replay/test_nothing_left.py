@@ -1,7 +1,5 @@
 """A changed ReplayJob whose earlier spec copied everything, and left records out, stays refused when applied again."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

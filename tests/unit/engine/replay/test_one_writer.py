@@ -1,7 +1,5 @@
 """One module writes a ReplayJob's status, and only the reconciler has it do so."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 from pathlib import Path

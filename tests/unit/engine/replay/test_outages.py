@@ -1,7 +1,5 @@
 """A replay while machines die, Kafka is away or too old: what happens to its workers, and what it says."""
 
-from __future__ import annotations
-
 import json
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """What the workers of a replay are told of its pace, and what they may see for it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`spec.parallelism` changed while a replay runs or rests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

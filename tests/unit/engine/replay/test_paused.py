@@ -1,7 +1,5 @@
 """The annotation sluice.dev/paused suspends a replay, and takes no brake away."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

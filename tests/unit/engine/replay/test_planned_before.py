@@ -1,7 +1,5 @@
 """A plan that was made by an earlier release, and begins with this one, perhaps hours later: its range stands."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

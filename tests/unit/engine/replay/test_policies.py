@@ -1,7 +1,5 @@
 """A replay policy belongs to a Kafka, whichever MessagingCluster a ReplayJob names."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import CLUSTER, World

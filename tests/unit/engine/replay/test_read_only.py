@@ -1,7 +1,5 @@
 """A replay whose cluster becomes read-only stops writing at once, and goes on when it may."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import CLUSTER, World

@@ -1,7 +1,5 @@
 """The ReplayJob reconciler: what moves nothing, what never moves twice, and what is left behind."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A replay whose namespace is no longer allowed copies nothing more, and goes on when it is allowed again."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

@@ -1,7 +1,5 @@
 """Residency and schemas belong to a Kafka's topics, whichever MessagingCluster for it a ReplayJob names."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """A ReplayJob of two topics, from its plan to its end."""
 
-from __future__ import annotations
-
 import json
 from datetime import timedelta
 from typing import Any

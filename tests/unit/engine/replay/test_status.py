@@ -1,7 +1,5 @@
 """How often progress is written."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from types import SimpleNamespace
 from typing import Any

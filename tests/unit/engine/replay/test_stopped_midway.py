@@ -3,8 +3,6 @@
 Others begin where it stands, so that a record more in the target than was told would be copied twice.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

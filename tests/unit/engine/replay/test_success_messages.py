@@ -1,7 +1,5 @@
 """A replay that did all it was asked to says so, and sounds like no loss. A real shortfall is still reported."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, Final
 

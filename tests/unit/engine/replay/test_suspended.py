@@ -1,7 +1,5 @@
 """A replay that is suspended, resumed and cancelled: what stops, what stays, and what never begins again."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Fields of a later release in the spec of a replay that runs: nothing new is begun, and nobody's brake is lost."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World, until

@@ -1,7 +1,5 @@
 """Replays of topics that are held to regions: looked at when they are planned, and again before they begin."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Workers carry out the operator's plan at the spec's pace, whatever others put in their place."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The operator's queue over a reconciler of Topics that answers as a test says."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 

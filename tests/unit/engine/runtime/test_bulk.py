@@ -1,7 +1,5 @@
 """The same call for many objects."""
 
-from __future__ import annotations
-
 import asyncio
 from itertools import pairwise
 

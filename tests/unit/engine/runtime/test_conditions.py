@@ -1,7 +1,5 @@
 """Status: what it says, and that it is written only when it says something new."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

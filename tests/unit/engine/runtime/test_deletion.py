@@ -1,7 +1,5 @@
 """Objects that are deleted after their cluster: nothing can be taken back, and that is told."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

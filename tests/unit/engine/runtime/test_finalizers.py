@@ -1,7 +1,5 @@
 """Finalizers: held with certainty, let go without touching others', never in the way of a deletion."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World, before_next_write

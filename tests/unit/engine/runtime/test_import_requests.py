@@ -1,7 +1,5 @@
 """An import leaves nothing behind, and no ConfigMap of somebody else is touched by it."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 from typing import Any

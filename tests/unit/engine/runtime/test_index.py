@@ -1,7 +1,5 @@
 """What is known of objects, whatever order news come in."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Which objects refer to a cluster and claim a name, however they came to do so."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.objects import Key, key_of

@@ -1,7 +1,5 @@
 """The registry of clusters: who may connect, with what, and when a connection is made anew."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from datetime import UTC, datetime, timedelta

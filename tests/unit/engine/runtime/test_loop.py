@@ -1,7 +1,5 @@
 """The loop: what becomes of each outcome, and that one object's trouble stays its own."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime, timedelta
 from typing import Any

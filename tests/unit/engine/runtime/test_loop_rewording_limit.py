@@ -1,7 +1,5 @@
 """While a Kafka is away, other words for the same failure aren't a write for each of its objects."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

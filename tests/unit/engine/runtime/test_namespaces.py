@@ -1,7 +1,5 @@
 """Namespaces of a list that are gone, going or closed: they are left out with the reason, until they are back."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

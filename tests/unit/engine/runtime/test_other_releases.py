@@ -1,7 +1,5 @@
 """Two releases that watch the same namespace hear of each other."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

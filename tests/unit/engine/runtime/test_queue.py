@@ -1,7 +1,5 @@
 """The queue's promises, under any order of events: nothing is lost, no lane runs twice at once, one entry a key."""
 
-from __future__ import annotations
-
 import random
 
 from hypothesis import given, settings

@@ -1,7 +1,5 @@
 """The comparison with what is listed: soon after the start, at intervals, when asked to, until it succeeds."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator, Collection

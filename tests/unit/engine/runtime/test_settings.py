@@ -1,7 +1,5 @@
 """Settings from the environment, as the chart writes it."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.engine.runtime.settings import Settings

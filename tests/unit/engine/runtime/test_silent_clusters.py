@@ -1,7 +1,5 @@
 """Clusters that take connections and never answer keep nobody else waiting."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 

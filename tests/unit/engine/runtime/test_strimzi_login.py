@@ -1,7 +1,5 @@
 """Which keys of a Secret are a login."""
 
-from __future__ import annotations
-
 import base64
 
 from sluice.kafka.secret_login import with_strimzi_login

@@ -1,7 +1,5 @@
 """A topic with records of known ages in a Kafka in memory, and a clock that tests move."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any, Final
 

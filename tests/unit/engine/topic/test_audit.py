@@ -1,7 +1,5 @@
 """The audit log has what destroys records, and who asked for it. No such act depends on the log."""
 
-from __future__ import annotations
-
 import json
 
 from harness.simulated_engine.world import World

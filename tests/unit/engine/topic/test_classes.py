@@ -1,7 +1,5 @@
 """Topics with a retention class against a Kafka in memory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Compacted topics in retention classes: they stay compacted, and get no promise that Kafka doesn't keep."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

@@ -1,7 +1,5 @@
 """One key that Kafka refuses or ignores keeps no other from being applied, and the Topic names it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Records from before a class that are dated so far ahead that they break its maximum retention."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

@@ -1,7 +1,5 @@
 """Topics with a RetentionHold: their own object neither undoes the hold nor deletes them, and goes on after it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Changes that arrive while Sluice is about to delete a topic or its records."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial

@@ -1,7 +1,5 @@
 """A maximum retention while records remain in stray folders, on unused volumes, or on a broker that is down."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

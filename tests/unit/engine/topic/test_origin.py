@@ -1,7 +1,5 @@
 """What Sluice didn't create, it neither deletes nor gives fewer replicas, however the creation of a topic ended."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from typing import Any

@@ -1,7 +1,5 @@
 """Topics against a Kafka in memory: what one object's trouble must not do to others, and what must not be forgotten."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

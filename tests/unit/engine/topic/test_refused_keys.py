@@ -1,7 +1,5 @@
 """A key that Kafka goes on refusing doesn't enter and leave the status at each try."""
 
-from __future__ import annotations
-
 from harness.simulated_engine.world import World
 from sluice.engine.topic.reconciler import TopicReconciler
 

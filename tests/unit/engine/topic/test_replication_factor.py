@@ -1,7 +1,5 @@
 """More replicas for a topic take no more of the brokers' network than the cluster allows, and leave nothing behind."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any

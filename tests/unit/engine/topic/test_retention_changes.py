@@ -1,7 +1,5 @@
 """A change of a retention shows its effect, takes confirmation once, and breaks no minimum retention without a word."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

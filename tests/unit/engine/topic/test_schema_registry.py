@@ -1,7 +1,5 @@
 """Topics that follow or register their subjects, over HTTP. ``SLUICE_TEST_REGISTRY`` names a real registry."""
 
-from __future__ import annotations
-
 import json
 import uuid
 from base64 import b64decode

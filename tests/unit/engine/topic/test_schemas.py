@@ -1,7 +1,5 @@
 """The reconciler's check of schemas, without a webhook, and with a registry that fails or is shared."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import threading

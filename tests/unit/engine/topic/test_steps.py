@@ -1,7 +1,5 @@
 """One more step in the Topic's list needs no other change: its report becomes status, its failure stays its own."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

@@ -1,7 +1,5 @@
 """Records that are kept until groups have consumed them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

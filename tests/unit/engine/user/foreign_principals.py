@@ -1,7 +1,5 @@
 """A User, and a principal of the same name that belongs to somebody else."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

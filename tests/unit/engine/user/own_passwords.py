@@ -1,7 +1,5 @@
 """A User that brings its own password, on each kind of cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import CLUSTER, World

@@ -1,7 +1,5 @@
 """Access is taken away whatever is wrong with a User, and nothing brings it back."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Changing ACLs: who keeps a permission has it at every moment, wherever the change is interrupted."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

@@ -1,7 +1,5 @@
 """The confirmation to take a principal over: in which Kafka it counts, and what stays when its User is deleted."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import CLUSTER, World, lose_connection, once_at

@@ -1,7 +1,5 @@
 """How often Secrets are read for thousands of Users."""
 
-from __future__ import annotations
-
 from harness.simulated_engine.world import CLUSTER, World
 from sluice.engine.user.secret import cache_cluster_secrets, trusted_ca
 

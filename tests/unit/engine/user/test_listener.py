@@ -1,7 +1,5 @@
 """Which addresses a User's Secret has, in a cluster that Sluice runs."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

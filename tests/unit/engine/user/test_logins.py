@@ -1,7 +1,5 @@
 """Rotation and revocation against brokers in memory: whose credentials work when, wherever the operator is killed."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Logins after deletions and restores: what was revoked or replaced stays so."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

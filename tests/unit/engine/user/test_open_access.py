@@ -1,7 +1,5 @@
 """A Kafka is asked whether it allows everybody where there are no ACLs, before there are any of Sluice's."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A User without credentials, the marks that open its listeners, and the clients that still use them."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import timedelta
 

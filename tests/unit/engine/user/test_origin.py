@@ -1,7 +1,5 @@
 """Users whose MessagingCluster leads to another Kafka, or no longer allows them: strangers' principals stay."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Access that has outlived its User is removed, or named."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """A User that brings its password: on a cluster of Sluice's and on an external one, with and without ``spec.keys``."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import json

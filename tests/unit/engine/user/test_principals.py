@@ -1,7 +1,5 @@
 """Rotation on an external cluster: whose password has which ACLs when, wherever the operator is killed."""
 
-from __future__ import annotations
-
 import itertools
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Users against a Kafka in memory: whose principal it is, and that credentials stay what they are."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """The messages of a renamed User, and the successors that don't get its credentials."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

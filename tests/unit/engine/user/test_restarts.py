@@ -1,7 +1,5 @@
 """Restarts of clients: once for each change, one at a time, wherever the operator is killed."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from typing import Any

@@ -1,7 +1,5 @@
 """Backpressure on a User that has two principals during a rotation on an external cluster."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

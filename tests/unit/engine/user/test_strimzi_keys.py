@@ -1,7 +1,5 @@
 """A User's Secret with the keys that Strimzi writes, and the login of a certificate that Strimzi has issued."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import Any

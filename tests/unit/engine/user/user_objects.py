@@ -1,7 +1,5 @@
 """Create User objects, and read their passwords and conflicts."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

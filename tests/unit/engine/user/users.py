@@ -1,7 +1,5 @@
 """A User on an external cluster, or on brokers in memory that understand logins as the image's do."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta

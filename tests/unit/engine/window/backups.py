@@ -1,7 +1,5 @@
 """Topic objects as a backup tool restores them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from harness.simulated_engine.world import World

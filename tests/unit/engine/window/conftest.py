@@ -1,7 +1,5 @@
 """Fixtures of the tests of deletion windows."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

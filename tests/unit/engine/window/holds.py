@@ -1,7 +1,5 @@
 """Create and release a RetentionHold on a topic that has a deletion window."""
 
-from __future__ import annotations
-
 import json
 
 from harness.simulated_engine.world import World

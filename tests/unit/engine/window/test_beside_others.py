@@ -1,7 +1,5 @@
 """Deletion windows beside holds, and beside the ACLs of an external cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

@@ -1,7 +1,5 @@
 """The time after a restore in which a topic keeps more, beside holds, backups, classes and the report."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The operator dies before and after each write of a window, and the next one goes on to the same end."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from itertools import count
 

@@ -1,7 +1,5 @@
 """A group that is deleted with a Topic comes back with the topic, whichever of them goes first."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

@@ -1,7 +1,5 @@
 """Kubernetes is restored to an earlier day, and Kafka isn't: nothing is deleted against Kafka's evidence."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Changes that arrive while Sluice is about to delete a topic at the end of its deletion window."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

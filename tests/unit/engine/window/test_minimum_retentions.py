@@ -1,7 +1,5 @@
 """Minimum retention: neither deleting a Topic nor changing its class or policy gets its records deleted early."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import CLUSTER, World

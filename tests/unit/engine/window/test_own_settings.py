@@ -1,7 +1,5 @@
 """Guards decide by a topic's own settings: the same with a hold, a window or a restore as without."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Another tool resets the settings of a topic in its deletion window: the window says that records may be lost."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

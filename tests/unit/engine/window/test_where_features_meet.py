@@ -1,7 +1,5 @@
 """Windows and minimum retentions beside backups, ``atMost``, erasures, ``untilConsumedBy`` and changes of owners."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

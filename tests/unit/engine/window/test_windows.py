@@ -1,7 +1,5 @@
 """Deletion windows against a Kafka in memory: what stays, who gets it back, and when it goes."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Topics, their windows and holds on the doubles, with a clock that tests move."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from typing import Any

@@ -3,8 +3,6 @@
 That the mended one does what it should is shown in ``tests/integration/support/test_kafka_defects.py``.
 """
 
-from __future__ import annotations
-
 import struct
 import zipfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How long a partition went without an acknowledgement."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.chaos import writers

@@ -1,7 +1,5 @@
 """The judge of histories finds each anomaly that is put into a good one, and none in a good one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Which faults come when: repeated by the seed, and fair to every kind."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """Which containers get a clock that can be wrong, and what becomes of their specification."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from harness.local_kubernetes.embedded.clock import with_clock

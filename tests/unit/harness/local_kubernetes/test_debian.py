@@ -1,7 +1,5 @@
 """Which of a distribution's packages are taken in the place of what would be built."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.local_kubernetes.embedded import debian

@@ -1,7 +1,5 @@
 """The slow network of the embedded Kubernetes."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from functools import partial

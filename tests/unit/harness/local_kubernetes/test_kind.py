@@ -1,7 +1,5 @@
 """The local Kubernetes with Docker, against played programs. ``tests/integration/demo`` has the real kind."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """What on a machine belongs to the embedded Kubernetes, and what to somebody else."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The local Kubernetes: what is decided without starting one."""
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

@@ -1,7 +1,5 @@
 """In a Kubernetes that is shared with others, only what has our mark is ours."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

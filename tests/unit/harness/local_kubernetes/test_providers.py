@@ -1,7 +1,5 @@
 """The operator is installed in the same way wherever Kubernetes comes from: same chart, same values, same images."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

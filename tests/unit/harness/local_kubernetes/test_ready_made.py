@@ -1,7 +1,5 @@
 """Packages are fetched from a channel on loopback, and held to their pinned hashes."""
 
-from __future__ import annotations
-
 import hashlib
 import platform
 import tarfile

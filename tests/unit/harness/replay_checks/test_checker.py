@@ -1,7 +1,5 @@
 """What the independent checker says of replays that went wrong, since none of the others should."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.replay_checks.checker import Found, differences

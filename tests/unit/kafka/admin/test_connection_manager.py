@@ -1,7 +1,5 @@
 """kafka-python's real connection manager and its thread, against the double of Kafka on this machine's ports."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

@@ -1,7 +1,5 @@
 """Whether topics have changed is seen by what a broker answers, and by nothing else that it says."""
 
-from __future__ import annotations
-
 import pytest
 from kafka.protocol.api_message import ApiMessage
 from kafka.protocol.metadata import MetadataResponse

@@ -1,7 +1,5 @@
 """A group's coordinator is followed while it is made, or moves to another broker."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A record is read from tiered storage, and from a broker that throttles: an empty answer says nothing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

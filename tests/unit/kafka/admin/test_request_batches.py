@@ -1,7 +1,5 @@
 """No request asks Kafka for more metadata records than it takes from one, however many topics are due at once."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import pytest

@@ -1,7 +1,5 @@
 """A request that any broker can answer is answered while one of them lives."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from types import SimpleNamespace
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """ACLs between Kafka's numbers and words."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Where a Kafka with ZooKeeper answers otherwise than one with KRaft."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import AsyncIterator

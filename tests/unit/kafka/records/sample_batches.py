@@ -1,7 +1,5 @@
 """Record batches that kafka-python writes and reads, as a reference for Sluice's own code."""
 
-from __future__ import annotations
-
 from crc32c import crc32c
 from hypothesis import strategies as st
 from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder

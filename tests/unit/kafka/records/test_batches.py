@@ -1,7 +1,5 @@
 """Record batches: split, sealed, opened and rebuilt; compared with kafka-python's codec, and fed with damage."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

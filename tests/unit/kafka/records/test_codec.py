@@ -1,7 +1,5 @@
 """The compiled codec against the one that reads record by record, on whole data and on damaged data."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from hypothesis import example, given

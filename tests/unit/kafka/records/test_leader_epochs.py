@@ -1,7 +1,5 @@
 """A source that lost records and grew again: its offsets are there, and have other records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any

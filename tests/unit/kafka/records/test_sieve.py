@@ -1,7 +1,5 @@
 """The sieve of a search loses no record that has the wanted bytes."""
 
-from __future__ import annotations
-
 import random
 
 from sluice.kafka.records.byte_prefilter import MOST_NEEDLES, RecordSieve

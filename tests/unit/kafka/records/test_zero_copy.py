@@ -1,7 +1,5 @@
 """Records of large batches, from a broker's socket into a pipe and out of it: no byte is lost, or another."""
 
-from __future__ import annotations
-
 import os
 import random
 import select

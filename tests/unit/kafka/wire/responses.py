@@ -1,7 +1,5 @@
 """Framed responses of a given size, as a broker sends them."""
 
-from __future__ import annotations
-
 import random
 
 

@@ -1,7 +1,5 @@
 """Memory of responses is used again, but never while somebody looks at it, and never piles up."""
 
-from __future__ import annotations
-
 from sluice.kafka.wire.incoming import ReceiveBuffers
 
 MB = 1024 * 1024

@@ -1,7 +1,5 @@
 """A connection to a broker: proofs in between, pauses that the broker asks for, and what is written at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from itertools import count, pairwise

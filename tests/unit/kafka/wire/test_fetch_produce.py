@@ -1,7 +1,5 @@
 """Fetch and Produce by hand, against kafka-python's generated classes."""
 
-from __future__ import annotations
-
 import contextlib
 import uuid
 

@@ -1,7 +1,5 @@
 """A Kafka that forgets to end a transaction in a partition: the worker does it, as the transaction ended."""
 
-from __future__ import annotations
-
 import logging
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Responses as they come over TLS: whole, and without being woken for each TLS record."""
 
-from __future__ import annotations
-
 import select
 import ssl
 import threading

@@ -1,7 +1,5 @@
 """What the webhook and the engine refuse, and in which words."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

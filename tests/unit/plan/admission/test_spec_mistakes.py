@@ -1,7 +1,5 @@
 """Mistakes that the CRDs let through: a new one is refused with what to set, and a stored one is a warning."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

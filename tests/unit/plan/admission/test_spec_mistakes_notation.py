@@ -1,7 +1,5 @@
 """A time without its zone is refused with the value to set. A setting without its quotes gets them."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.plan.admission.spec_mistakes import quote_settings, times_without_zone

@@ -1,7 +1,5 @@
 """An approver sees all that the approval covers: each field that changes a plan's hash changes its description."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The growth of logs as an upper bound of a user's rate."""
 
-from __future__ import annotations
-
 from sluice.plan.backpressure.write_rate import (
     PartitionLog,
     busiest_broker_rate,

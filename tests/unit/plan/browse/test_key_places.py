@@ -1,7 +1,5 @@
 """``topic produce`` puts a key where the topic's writers do."""
 
-from __future__ import annotations
-
 import zlib
 
 import pytest

@@ -1,7 +1,5 @@
 """A record's partition and offset are accepted in every form in which Sluice prints them, and nothing else is."""
 
-from __future__ import annotations
-
 import random
 import re
 import string

@@ -1,7 +1,5 @@
 """Records are decoded for people, and what is printed becomes the same bytes again."""
 
-from __future__ import annotations
-
 import io
 import json
 import random

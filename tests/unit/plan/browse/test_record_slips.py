@@ -1,7 +1,5 @@
 """``topic produce`` refuses lines that are obviously slips, and takes those that only resemble one."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

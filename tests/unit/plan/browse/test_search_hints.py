@@ -1,7 +1,5 @@
 """A search takes keys as they are shown, and says what it saw if it finds nothing."""
 
-from __future__ import annotations
-
 import json
 from uuid import UUID
 

@@ -1,7 +1,5 @@
 """The selection that search and replay share, and the command that replays a search."""
 
-from __future__ import annotations
-
 import subprocess
 from random import Random
 

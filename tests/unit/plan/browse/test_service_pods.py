@@ -1,7 +1,5 @@
 """The pods and ports behind the bootstrap Service of an external cluster."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

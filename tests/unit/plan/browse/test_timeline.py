@@ -1,7 +1,5 @@
 """Buckets, samples and marks of a timeline."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

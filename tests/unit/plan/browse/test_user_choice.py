@@ -1,7 +1,5 @@
 """Which User serves a person who has named none."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """States of nodes, partitions and the quorum, as the input of decisions about restarts."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState, NodeHealth, NodeState, PartitionState

@@ -1,7 +1,5 @@
 """Descriptions of a controller quorum, written in a short notation."""
 
-from __future__ import annotations
-
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica
 
 NOW = 1_000_000

@@ -1,7 +1,5 @@
 """A pool's template replaces the cluster's: who sets both hears what gets lost."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.plan.cluster.spec_conflicts import warn_of_unapplied_fields

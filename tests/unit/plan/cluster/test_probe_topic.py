@@ -1,7 +1,5 @@
 """The probe's topic: a partition led by each broker."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from hypothesis import given

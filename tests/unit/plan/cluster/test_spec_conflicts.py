@@ -1,7 +1,5 @@
 """Settings that are valid one by one and can't work together."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

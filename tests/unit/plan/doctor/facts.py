@@ -1,7 +1,5 @@
 """Facts about an operator, a cluster and their objects, as the input of a diagnosis."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The doctor: what it finds, in which order, and that it has an answer to everything."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

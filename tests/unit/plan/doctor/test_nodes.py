@@ -1,7 +1,5 @@
 """The doctor on nodes that are down: worse than a replay that was refused, and no trouble while one restarts."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """No secret passes: neither where it should be, nor where it has strayed to."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import Any

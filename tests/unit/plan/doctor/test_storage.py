@@ -1,7 +1,5 @@
 """The doctor names the StorageClass if it is why a node has no volume, or one out of reach."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

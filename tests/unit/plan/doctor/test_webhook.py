@@ -1,7 +1,5 @@
 """What the doctor makes of the API server's answer to its dry run."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.api.objects import Key

@@ -1,7 +1,5 @@
 """Where replays may have brought a key."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.plan.erasure.key_copy_locations import (

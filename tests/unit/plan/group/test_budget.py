@@ -1,7 +1,5 @@
 """The error budget: breaches are kept for 30 days in bounded room, and an alarm takes two windows."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

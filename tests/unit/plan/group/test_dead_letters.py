@@ -1,7 +1,5 @@
 """Dead letters of a group: which are waiting, their reasons, and who may see these."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Where a group starts, and how far it is behind."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A partition's timeline: exact where records were read, within 15 seconds in between, and otherwise unknown."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Snapshots by name and by time: which one a Rewind or a replay takes, and which it refuses."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any

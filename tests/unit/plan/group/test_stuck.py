@@ -1,7 +1,5 @@
 """Stuck partitions behind an open transaction, or whose member is busy with other partitions."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The order of steps: whatever is held and freed, a topic loses its policy only behind its rules, and gets it back."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Topics and ACLs, as an import finds them in Kafka."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.plan.importing.inventory import TopicFacts

@@ -1,7 +1,5 @@
 """Strimzi's objects, as the input of a conversion."""
 
-from __future__ import annotations
-
 from typing import Any
 
 DISK = {"type": "persistent-claim", "size": "40Gi"}

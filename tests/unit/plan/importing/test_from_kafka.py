@@ -1,7 +1,5 @@
 """What a Kafka has becomes manifests that change nothing in it; what can't is named."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Strimzi's manifests become ours, and nothing is dropped without a word."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

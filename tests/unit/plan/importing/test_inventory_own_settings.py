@@ -1,7 +1,5 @@
 """Settings that Sluice has changed for a while don't become a manifest's own."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

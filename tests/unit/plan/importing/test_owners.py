@@ -1,7 +1,5 @@
 """An import claims no name a second time, and says which names are a tenant's."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.objects import parse

@@ -1,7 +1,5 @@
 """A converted Strimzi cluster treats its clients as the old one did, and the report names everything else."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

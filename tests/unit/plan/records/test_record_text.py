@@ -1,7 +1,5 @@
 """What comes out of records is found wherever it stands, and left out of what is kept or given away."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any, get_args

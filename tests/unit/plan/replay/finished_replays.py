@@ -1,7 +1,5 @@
 """The plan and the progress of a replay that has finished."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.replay_plan import PartitionRange, ReplayPlan

@@ -1,7 +1,5 @@
 """Who lets a replay begin: others than the one who asked, for this plan and no other, as many as were asked for."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 from typing import Any

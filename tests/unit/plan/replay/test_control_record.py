@@ -1,7 +1,5 @@
 """Who steered a replay: what admission recorded, and what is left to say where it didn't."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

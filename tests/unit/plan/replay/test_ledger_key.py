@@ -3,8 +3,6 @@
 With another key, a replay that an earlier release completed would run again and duplicate its records.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

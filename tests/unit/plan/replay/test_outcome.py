@@ -1,7 +1,5 @@
 """The last sentence of a replay: what was copied, what wasn't, and why."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

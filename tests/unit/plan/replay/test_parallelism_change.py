@@ -1,7 +1,5 @@
 """Another number of workers midway: whoever dies, each partition is one worker's, and in the end the right one's."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from hypothesis import given

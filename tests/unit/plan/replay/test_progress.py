@@ -1,7 +1,5 @@
 """How far a replay is, and what follows."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """A refused replay says how it is looked at again: its manifest alone, applied again, changes nothing."""
 
-from __future__ import annotations
-
 from sluice.api.base import DRY_RUN_OF
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason

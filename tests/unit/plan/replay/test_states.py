@@ -1,7 +1,5 @@
 """The table of states and wishes: what each combination may and may not lead to."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

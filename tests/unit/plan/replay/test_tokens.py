@@ -1,7 +1,5 @@
 """What annotations ask of a replay: each token once, in whatever order they come, and however often one looks."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta, timezone
 
 import pytest

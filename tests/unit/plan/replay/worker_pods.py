@@ -1,7 +1,5 @@
 """Pods of workers that have exited."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

@@ -1,7 +1,5 @@
 """Brokers and the placement of replicas on them, before and after moves."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 

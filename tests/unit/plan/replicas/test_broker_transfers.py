@@ -1,7 +1,5 @@
 """What becomes of brokers and their replicas."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Draining brokers are cordoned, except those that new partitions or a move can't do without."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from sluice.plan.cluster.config.needed_brokers import find_needed_brokers

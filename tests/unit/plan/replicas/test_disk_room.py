@@ -1,7 +1,5 @@
 """Replicas go only where disks have room for them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 

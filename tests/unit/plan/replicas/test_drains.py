@@ -1,7 +1,5 @@
 """Which brokers the drain annotation means, which drains can't work, and what their status shows."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from sluice.api.cluster import NodeStatus

@@ -1,7 +1,5 @@
 """Which leaderships can go back: only to brokers that are in sync, and nothing moves that is where it should be."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

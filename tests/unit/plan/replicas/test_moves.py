@@ -1,7 +1,5 @@
 """Which replicas move where."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from sluice.manifests.names import PROBE_TOPIC

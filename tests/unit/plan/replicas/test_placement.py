@@ -1,7 +1,5 @@
 """Where replicas go."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Iterable

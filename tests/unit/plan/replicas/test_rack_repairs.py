@@ -1,7 +1,5 @@
 """A rebalance brings partitions onto as many racks as they can be on."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import permutations
 

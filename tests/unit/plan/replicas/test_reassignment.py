@@ -1,7 +1,5 @@
 """Moving replicas as a whole, on a Kafka that is played: whatever is broken off, and wherever, it comes to its end."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace

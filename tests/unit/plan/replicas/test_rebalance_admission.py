@@ -1,7 +1,5 @@
 """The admission of the annotation that requests a rebalance."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The complete plan of a rebalance, and the advice to run one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

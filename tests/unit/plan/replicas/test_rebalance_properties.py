@@ -1,7 +1,5 @@
 """Properties of rebalances on drawn clusters. `LoadedCluster.step` checks racks, room and takers in every step."""
 
-from __future__ import annotations
-
 from itertools import product
 from statistics import fmean
 

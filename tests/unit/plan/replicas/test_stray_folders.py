@@ -1,7 +1,5 @@
 """Which stray folders may be deleted, and what is said about the others."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The traffic of partitions, from samples of logs that Kafka cleans, moves and leaves out of its answers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 

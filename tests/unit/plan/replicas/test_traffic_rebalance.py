@@ -1,7 +1,5 @@
 """A rebalance by traffic, step by step."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

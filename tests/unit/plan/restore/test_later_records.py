@@ -1,7 +1,5 @@
 """A restore's advice about records that were archived after its restore point."""
 
-from __future__ import annotations
-
 from sluice.plan.archive.commits import RestorePoint, TopicAtPoint
 from sluice.plan.restore.frozen_plan import NumberedPoint, TopicCoverage, make_restore_plan
 

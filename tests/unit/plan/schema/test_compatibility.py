@@ -1,7 +1,5 @@
 """Changes of a Topic's schema, as the webhook and the command line check them."""
 
-from __future__ import annotations
-
 import json
 import re
 from base64 import b64decode, b64encode

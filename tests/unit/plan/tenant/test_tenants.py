@@ -1,7 +1,5 @@
 """Which names a namespace may use in a cluster with tenants."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator

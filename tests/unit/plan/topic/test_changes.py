@@ -1,7 +1,5 @@
 """What is done about a topic."""
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any
 

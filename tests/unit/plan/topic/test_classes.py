@@ -1,7 +1,5 @@
 """Retention classes: what they set holds what they promise, and who may lower them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Which changes of a topic's configuration remove records, and what allows them."""
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What becomes of topics without a retention of their own when the cluster's default changes."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.api.cluster import MessagingClusterSpec

@@ -1,7 +1,5 @@
 """A topic with all its records is deleted only if nothing speaks against it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """ACL names of other tools match nothing in Kafka: new ones are refused with what to write, old ones are warned of."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What is done about a user."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.user import UserSpec

@@ -1,7 +1,5 @@
 """Which ACLs lock others out of a cluster that allows everybody where there are none."""
 
-from __future__ import annotations
-
 import cProfile
 import pstats
 

@@ -1,7 +1,5 @@
 """Names of logins: each belongs to one principal, fits a certificate, and stops the first release."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The clients of a previous login: merged over brokers, bounded, and dropped when they have been away for long."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from sluice.api.keys import MOST_CLIENTS, FormerLogin, UserKeys

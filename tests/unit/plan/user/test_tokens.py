@@ -1,7 +1,5 @@
 """Who may have which subject, and from when its tokens count."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A workload is rolled out only when no pod with the previous template is left."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -2,6 +2,7 @@
 
 import inspect
 import re
+from annotationlib import Format
 from datetime import UTC, datetime, timedelta
 from importlib import import_module
 from pathlib import Path
@@ -67,7 +68,7 @@ def list_sentence_functions():
 def render(function):
     """The function's warning for sample values."""
     values = {}
-    for name, parameter in inspect.signature(function).parameters.items():
+    for name, parameter in inspect.signature(function, annotation_format=Format.STRING).parameters.items():
         values[name] = "replay" if name == "noun" else SAMPLES[parameter.annotation.split(" | ")[0]]
     return function(**values)
 

@@ -1,7 +1,5 @@
 """DeletedTopics of the topic ``orders``, and its settings in Kafka."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

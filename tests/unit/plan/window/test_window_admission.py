@@ -1,7 +1,5 @@
 """What is refused about deletion windows when it is applied, and who is recorded as having restored a topic."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Names by which a replay's workers log in: each for a while, never again, and always one that works."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """What the pods of workers tell: machines that died, and a Kafka that is away."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from typing import Any

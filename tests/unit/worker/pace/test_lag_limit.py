@@ -1,7 +1,5 @@
 """When a worker holds, and what is told of it."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Records in the rhythm in which they came."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

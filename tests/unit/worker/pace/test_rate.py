@@ -1,7 +1,5 @@
 """How fast a worker may write."""
 
-from __future__ import annotations
-
 from itertools import combinations_with_replacement
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Avro values as fastavro encodes them."""
 
-from __future__ import annotations
-
 from io import BytesIO
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Convert records between the schemas of two registries."""
 
-from __future__ import annotations
-
 import json
 
 from sluice.kafka.records.compression import ZSTD

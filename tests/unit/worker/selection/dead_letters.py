@@ -1,7 +1,5 @@
 """Dead letters with the headers of each framework, and the batches that a redrive makes of them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.choices import DeadLetterFormat

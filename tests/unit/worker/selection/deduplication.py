@@ -1,7 +1,5 @@
 """A selection that skips duplicates, and the first pass in which it learns the records."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from sluice.worker.selection.deduplication import Deduplicator

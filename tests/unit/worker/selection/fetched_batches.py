@@ -1,7 +1,5 @@
 """Batches and transaction markers as a fetch returns them, and the offsets that a worker selects from them."""
 
-from __future__ import annotations
-
 from sluice.kafka.records.batch import CONTROL, TRANSACTIONAL, AbortedTransaction, split_batches
 from sluice.kafka.records.records import Record, content_of, key_and_value, read_records, write_batch
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection

@@ -1,7 +1,5 @@
 """Enums, times and fractions as Avro, Protobuf and JSON Schema declare them."""
 
-from __future__ import annotations
-
 from google.protobuf import json_format, message_factory
 
 from sluice.schema.schema import Schema, compile_schema

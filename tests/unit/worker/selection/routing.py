@@ -1,7 +1,5 @@
 """A worker's assignment with several target partitions, and the records that go to each of them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from sluice.plan.replay.position.offset_metadata import Counts

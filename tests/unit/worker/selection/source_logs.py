@@ -1,7 +1,5 @@
 """Source logs to select records from, and a simple model of the result."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

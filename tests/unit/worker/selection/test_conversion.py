@@ -1,7 +1,5 @@
 """Records whose schema ids are translated, or whose values are migrated, as other libraries read them afterwards."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What is left out for other records, against models that remember everything: from any position, after any restart."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

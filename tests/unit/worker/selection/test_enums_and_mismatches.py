@@ -1,7 +1,5 @@
 """Workers select by an enum's name, and count the records in which a comparison met different types."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A migration by an expression keeps each value exactly, or fails its record, within and between formats."""
 
-from __future__ import annotations
-
 import json
 from decimal import Decimal
 

@@ -1,7 +1,5 @@
 """Records taken by an expression: what it sees of them, and what becomes of those of which it says nothing."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime

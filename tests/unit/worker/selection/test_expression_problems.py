@@ -1,7 +1,5 @@
 """Records for which an expression has no result are counted by cause, each once, with the position that passes them."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """What of a fetched partition goes into the target, and where the position stands after it."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

@@ -1,7 +1,5 @@
 """Enums, times and fractions mean in the target what they meant in the source, or their record is invalid."""
 
-from __future__ import annotations
-
 import json
 from decimal import Decimal
 from itertools import product

@@ -1,7 +1,5 @@
 """Selection against a model: a log of everything that Kafka may hold, read as a read_committed consumer reads it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from hypothesis import given, settings

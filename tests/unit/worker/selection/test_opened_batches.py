@@ -1,7 +1,5 @@
 """Opened batches against a model: which records are taken, what their headers become, and what the counts say."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What records are known by in the target: fields of values, whatever they were written with."""
 
-from __future__ import annotations
-
 import json
 from decimal import Decimal
 from typing import Any

@@ -1,7 +1,5 @@
 """Where dead letters go by their headers, against a model; and what never happens, whatever stands in headers."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Records that are shared out to several partitions: each once, in order, where a Java client would put its key."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 

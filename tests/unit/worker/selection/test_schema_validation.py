@@ -1,7 +1,5 @@
 """Opened batches whose values are judged: what is left of them, what is counted, and what is told."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

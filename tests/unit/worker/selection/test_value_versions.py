@@ -1,7 +1,5 @@
 """Each value is validated and read with the version of the schema that wrote it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A JSON Schema, and drawn logs in which only some values match it."""
 
-from __future__ import annotations
-
 import json
 
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Values with schemas and frames, as serializers write them."""
 
-from __future__ import annotations
-
 import json
 from io import BytesIO
 from uuid import UUID

@@ -1,7 +1,5 @@
 """Reads and writes the handover agreement for a primary, and applies the ACLs and the status that follow from it."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

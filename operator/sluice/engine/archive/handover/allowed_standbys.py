@@ -1,7 +1,5 @@
 """Keeps a primary open unless the agreement's request is from a standby in its Archive's ``spec.standbys``."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.reasons import Reason

@@ -1,7 +1,5 @@
 """Reads the end offsets of a primary's partitions, and the committed offsets of its consumer groups."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

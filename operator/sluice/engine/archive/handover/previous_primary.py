@@ -1,7 +1,5 @@
 """Keeps a previous primary closed to clients, and reports the offsets that the new primary didn't copy."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection

@@ -1,7 +1,5 @@
 """Tells the standbys which of the topics that they keep are really gone, or are deliberately no longer archived."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from sluice.engine.archive.step_values import ArchiveScan

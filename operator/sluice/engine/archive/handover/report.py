@@ -1,7 +1,5 @@
 """The facts about a primary that the standby's operator needs to decide whether a promotion would work."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The two steps that the Archive's reconciler takes for standbys, and the cleanup when an Archive is deleted."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Accepting a switchover, closing the primary for it, and reopening the primary if it is cancelled."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Reading a primary's open transactions, and aborting them for a switchover."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 from typing import Final

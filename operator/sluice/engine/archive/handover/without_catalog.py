@@ -1,7 +1,5 @@
 """Opens the handover agreement when the archive's commits or amendments are unreadable, as it needs neither."""
 
-from __future__ import annotations
-
 import copy
 from contextlib import suppress
 

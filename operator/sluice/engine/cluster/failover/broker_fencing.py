@@ -5,8 +5,6 @@ few seconds before the broker's session times out. For the same reason it sends 
 same time, instead of first looking up the active one, which may be the node that died.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import ssl

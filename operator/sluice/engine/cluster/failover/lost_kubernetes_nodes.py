@@ -6,8 +6,6 @@ No pod is forced off a machine that might still run it. A volume is replaced by 
 machine any more; the rest is the same as if a user had deleted the claim.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from datetime import datetime

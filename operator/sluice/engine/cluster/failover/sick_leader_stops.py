@@ -4,8 +4,6 @@ A broker is kept stopped while its StatefulSet is scaled to 0 *and* the status r
 scales up a StatefulSet without such a record, so a lost status or an earlier release starts the broker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final

@@ -1,7 +1,5 @@
 """Watches for sick leaders, and reads what the restart gate has to know before it stops one."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

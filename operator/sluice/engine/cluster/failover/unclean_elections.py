@@ -5,8 +5,6 @@ the topic of the audit log may be the one without a leader. The record in the st
 It stays until the outcome is known and in the audit log, whichever process did the election, or died during it.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 

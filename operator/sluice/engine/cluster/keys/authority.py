@@ -1,7 +1,5 @@
 """The Secret of a CA: created, checked, and given a new CA when that is requested or due."""
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 from collections.abc import Collection, Mapping

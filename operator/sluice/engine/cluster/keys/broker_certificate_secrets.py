@@ -4,8 +4,6 @@ Every change comes with a new certificate of Sluice's own, so a handshake shows 
 Until it has shown them, the Secret has `labels.UNLOADED_ANNOTATION`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The report on brokers that haven't loaded their new certificates."""
 
-from __future__ import annotations
-
 import math
 from datetime import datetime, timedelta
 from typing import Final

@@ -3,8 +3,6 @@
 An annotation on the ConfigMap records the roots of listeners' own certificates.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ A new CA begins a handover.
 Only the CA that signs is copied to ``ca.crt``. Clients need the CAs above it, which are kept beside it.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Final
 

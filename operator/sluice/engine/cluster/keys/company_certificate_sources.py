@@ -1,7 +1,5 @@
 """Reads the company's CAs and listeners' certificates from users' Secrets, or requests them from cert-manager."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Collection
 from dataclasses import dataclass

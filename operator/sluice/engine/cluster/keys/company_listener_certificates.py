@@ -3,8 +3,6 @@
 Once checked, they are copied into a Secret of the cluster, so they stay in force whatever happens to their source.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

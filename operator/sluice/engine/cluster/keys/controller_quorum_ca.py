@@ -3,8 +3,6 @@
 Nodes trust the CA, its successor and its predecessor. So one restart of each node replaces the CA.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final

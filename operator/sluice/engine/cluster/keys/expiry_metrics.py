@@ -1,7 +1,5 @@
 """Metrics of when a cluster's certificates expire, and when they are renewed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

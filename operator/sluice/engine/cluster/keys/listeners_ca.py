@@ -1,7 +1,5 @@
 """The listeners' CA, which signs the brokers' certificates, and the steps that replace it with a new CA."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from typing import Final

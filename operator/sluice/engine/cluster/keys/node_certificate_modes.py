@@ -6,8 +6,6 @@
 - From then on, `ReloadedKeys` has them. It restarts each node once more, with a certificate of the quorum's CA.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime

@@ -5,8 +5,6 @@ The rotation writes the Secrets, has the brokers load them, and records that in 
 Each write relies only on earlier writes, so the operator may be killed after any of them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection, Mapping, Sequence

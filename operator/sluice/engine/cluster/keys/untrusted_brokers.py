@@ -1,7 +1,5 @@
 """Brokers that run with a CA which the cluster's Secrets lack, because the Secrets were restored from a backup."""
 
-from __future__ import annotations
-
 import asyncio
 
 from sluice.api.objects import Key

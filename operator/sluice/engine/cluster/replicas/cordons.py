@@ -1,7 +1,5 @@
 """Sets and lifts the cordons of brokers that are being drained, as `sluice.plan.replicas.cordons` decides."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Checks the requested drains against Kafka's partitions, and reports the progress of all drains."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Container, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The replicas of Kafka's and Sluice's internal topics, whose number follows the number of brokers in the spec."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Elects the preferred leaders again once the brokers that were down are serving clients."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Moves replicas off brokers that are being removed and onto new brokers, and adds replicas to internal topics."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import logging

@@ -1,7 +1,5 @@
 """The field ``status.rebalanceAdvice``, which is set while a rebalance would make the brokers' load more even."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Previews for ``kubectl sluice rebalance --dry-run``, which has no credentials for Kafka. They change nothing."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The steps that only a requested rebalance needs: read its options, measure traffic, elect leaders and report."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Samples of the end offsets and log sizes of all partitions, from which Sluice knows their traffic."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from array import array

@@ -4,8 +4,6 @@ The samples end with the process. The upgrade's status keeps what they have show
 operator samples a running soak again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Collects the input of the upgrade decision, which returns the next step and the revision that each node must run."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

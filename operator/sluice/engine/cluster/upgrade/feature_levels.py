@@ -1,7 +1,5 @@
 """Feature levels after upgrades: reported while they can be raised, and raised on request or after the soak."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ The operator reads the nodes' metrics itself, so that a canary is judged in clus
 Measurements end with the process, like those of the probe. The next one measures again, and the upgrade waits.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Collection, Sequence

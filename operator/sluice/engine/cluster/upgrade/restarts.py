@@ -1,7 +1,5 @@
 """Observes the nodes for the restart gate, and carries out the one restart step that the gate allows."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Finds the active producers of a replay's target before the replay starts, ignoring replays and restores."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

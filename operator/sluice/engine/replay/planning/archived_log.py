@@ -1,7 +1,5 @@
 """Presents an archived topic and its live log as one log, which planning can query as it queries Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence

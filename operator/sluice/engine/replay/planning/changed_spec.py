@@ -9,8 +9,6 @@ The ledger has every replay that there ever was. Only the same ReplayJob's repla
 memory; all others are compared with it one at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing

@@ -1,7 +1,5 @@
 """The ``delivery`` and ``partitioner`` that Topics now declare for a replay's topics."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

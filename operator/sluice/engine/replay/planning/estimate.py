@@ -1,7 +1,5 @@
 """The estimate that a dry run adds to its plan: the replay's size, its duration, and sample records."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

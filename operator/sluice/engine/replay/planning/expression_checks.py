@@ -1,7 +1,5 @@
 """Finds the schemas against which a replay's expressions are checked, in admission and for its plan."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

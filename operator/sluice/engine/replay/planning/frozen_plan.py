@@ -1,7 +1,5 @@
 """The frozen plan of a Copy or a Redrive, from what is observed of each topic that it reads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Observation of a replay's source and target, as input of its plan."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Finds the consumer groups that read the targets of a Redrive."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from sluice.api.objects import Cluster

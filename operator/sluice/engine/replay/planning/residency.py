@@ -1,7 +1,5 @@
 """Reads the regions to which the Topics' ``residency`` restricts a replay's records, and checks the replay."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from sluice.api.objects import Cluster, ReplayJob

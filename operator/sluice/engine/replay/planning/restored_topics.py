@@ -1,7 +1,5 @@
 """The plan of a Copy or a Redrive whose topics were restored from an archive."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import aclosing
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Reads the Topics' current schemas for the values that a replay reads and writes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """A Rewind's entries in the ledger, also from before its cluster was renamed or restored."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import aclosing
 

@@ -1,7 +1,5 @@
 """Looks up the ConsumerGroup that claims the group of a Rewind."""
 
-from __future__ import annotations
-
 from difflib import get_close_matches
 from typing import Final
 

@@ -4,8 +4,6 @@ Retention soon deletes the first record, and with it the offset of a Rewind to `
 ``auto.offset.reset``, and by default skip all that is left. Where a ConsumerGroup lists the topic, it does this work.
 """
 
-from __future__ import annotations
-
 import logging
 from datetime import timedelta
 from typing import Final

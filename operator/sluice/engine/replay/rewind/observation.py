@@ -1,7 +1,5 @@
 """Reads from Kafka what the plan of a Rewind, or of its undo, needs: the group and the bounds of its partitions."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Whether the group of a Rewind belongs to a Kafka Streams application that has changelogs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from sluice.kafka.admin.client import KafkaAdmin

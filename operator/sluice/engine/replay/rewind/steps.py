@@ -4,8 +4,6 @@ The order of writes is: plan in the ledger, snapshot, offset commit, end in the 
 metadata shows that the commit happened, so the next operator can continue after a crash at any step.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, replace

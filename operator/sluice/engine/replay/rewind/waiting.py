@@ -1,7 +1,5 @@
 """A Rewind's wait for the members of its group to leave."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -5,8 +5,6 @@ broker runs and after, or a new cluster would be restarted once it has started. 
 brokers of each version say (``isReadOnly``).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ would lose these topics with that broker's disk. Unless it is lowered, a cluster
 because these topics have no Topic objects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -5,8 +5,6 @@ Two loggers that nothing logs to show how far a node has got: the supervisor add
 other, whose name depends on the levels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final

@@ -4,8 +4,6 @@ Log4j accepts a level for any name, so a node can't tell a typo from a class tha
 ``kafka_loggers.json`` is generated from the broker image's jars by ``hack/kafka_loggers.py``.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from difflib import get_close_matches

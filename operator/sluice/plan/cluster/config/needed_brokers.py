@@ -1,7 +1,5 @@
 """The number of brokers that new partitions need, which limits how many brokers can be cordoned."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from sluice.plan.cluster.config.broker_config import COPIES, WHOLE, static_defaults

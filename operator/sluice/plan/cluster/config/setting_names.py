@@ -3,8 +3,6 @@
 ``broker_settings.json`` is generated from Kafka's jars by ``hack/broker_settings.py``.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Compares the defaults that Kafka has stored for all brokers with the values that each broker really uses."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

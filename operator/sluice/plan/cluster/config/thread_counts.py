@@ -12,8 +12,6 @@ The default of a count that leaves the spec is set to Kafka's value, and not rem
 fall back to the count that its file had when it started.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final

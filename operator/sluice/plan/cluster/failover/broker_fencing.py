@@ -23,8 +23,6 @@ itself replaces the text with a sentence, so that the operator does nothing.
 Fencing only saves time. If it fails, the session times out as it would without Sluice.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Container, Mapping
 from dataclasses import dataclass

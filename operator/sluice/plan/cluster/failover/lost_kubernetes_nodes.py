@@ -6,8 +6,6 @@ Replacing a volume can't be undone, and its machine might return. So the spec mu
 every record, and a majority of the controllers must work without it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime

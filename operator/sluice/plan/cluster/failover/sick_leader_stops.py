@@ -5,8 +5,6 @@ the second stop lasts. An overloaded leader looks like a sick one, and its load 
 limits here keep Sluice from stopping one broker after another.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

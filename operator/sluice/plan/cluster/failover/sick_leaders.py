@@ -12,8 +12,6 @@ Kafka elects no other leader. A leader is also alone if its followers are at fau
 `find_suspects` judges one description of the topics. `is_sick` judges a suspect by offsets that are sampled over time.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass

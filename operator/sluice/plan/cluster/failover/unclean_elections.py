@@ -5,8 +5,6 @@ that would have come back. So a confirmation names the topic's id, the leaderles
 record and may return. A confirmation is valid for that epoch only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass

@@ -8,8 +8,6 @@
 The step follows from one record and from what brokers have shown, so the operator may be killed anywhere. CAs are PEM.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Checks of certificates that people provide. Kafka loads a keystore that can't work, and then refuses every client."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

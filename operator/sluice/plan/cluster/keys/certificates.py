@@ -1,7 +1,5 @@
 """The certificates that a cluster needs, the authorities that its nodes trust, and the time to renew a certificate."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

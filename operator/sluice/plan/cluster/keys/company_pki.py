@@ -3,8 +3,6 @@
 This module decides which host names they need, when brokers present them, and which root CAs clients get.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

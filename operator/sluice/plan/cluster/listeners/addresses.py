@@ -1,7 +1,5 @@
 """Addresses at which clients reach a cluster's nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -6,8 +6,6 @@ that the clients are stopped. It repeats the Kafka cluster's id, so that it does
 from the same manifest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Explains why an open listener currently allows nothing, and decides whether its clients would use this cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from sluice.api.listener import Listener

@@ -1,7 +1,5 @@
 """Admission warnings for changes of listeners that clients notice."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 

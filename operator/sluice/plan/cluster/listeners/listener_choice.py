@@ -1,7 +1,5 @@
 """Chooses the listener that a client or a worker connects to, and finds the listeners that every broker serves."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """The peers that may connect to each port of a cluster's listeners."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 They differ from the spec while a change restarts the brokers, and after its rollback.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Hints for listeners that use Strimzi's or Kafka's spelling, which the CRD would reject without a solution."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 

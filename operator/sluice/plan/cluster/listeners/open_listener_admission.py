@@ -1,7 +1,5 @@
 """Refusals and warnings for listeners without authentication or TLS, and the chart's ban on open listeners."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 

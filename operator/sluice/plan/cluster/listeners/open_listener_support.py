@@ -4,8 +4,6 @@ The spec can't answer that, since ``spec.image`` may be any image. Older classes
 (broker_image/README.md), so waiting for the nodes only spares clients the errors of a cluster that is half upgraded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -3,8 +3,6 @@
 Their Services, routes and certificates remain as they are, because the spec no longer says how to build them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

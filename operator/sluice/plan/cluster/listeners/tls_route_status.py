@@ -1,7 +1,5 @@
 """Whether Gateways lead clients to a cluster: read from the status of its TLSRoutes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Listeners that take tokens: their settings in ``server.properties``, and the public keys of the tokens' issuers."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Mapping, Sequence

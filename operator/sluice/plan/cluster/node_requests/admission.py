@@ -5,8 +5,6 @@ Ids are compared with the status of the stored object. A new object has none, an
 The rules run before the CRD's validation, so the new spec may be malformed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, cast
 

@@ -4,8 +4,6 @@ None of these requests waits for the audit log, because the request may be what 
 the status until it is written. Its key is stored with it, so a repeated write has the same id, and readers drop it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping
 from datetime import datetime

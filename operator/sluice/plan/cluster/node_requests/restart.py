@@ -5,8 +5,6 @@ anything else happens. From then on, the request means "this pod has to go". So 
 and if a rolling restart or an eviction replaces the pod first, the node isn't restarted a second time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime

@@ -4,8 +4,6 @@ Kafka puts a random id into the name of each stray folder, so a request can't ap
 only for Kafka or the broker to respond, and only until it expires. Every other obstacle ends it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Final

@@ -4,8 +4,6 @@ Pure and without memory: it is called again after each change, with Kafka's new 
 killed anywhere. One voter is added or removed at a time, and a majority is always caught up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """The nodes that a cluster should run now, and the reasons not to create or remove one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final

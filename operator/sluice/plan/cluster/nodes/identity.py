@@ -5,8 +5,6 @@ The entrypoint of the broker image reads it too (``cluster-id``, ``format-versio
 aren't part of the identity: see `sluice.plan.cluster.config.log_levels`.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re

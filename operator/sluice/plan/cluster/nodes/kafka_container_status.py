@@ -1,7 +1,5 @@
 """Kafka's container in the status of its pod. The state of users' sidecars says nothing about Kafka."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """The Kafka version that a cluster's nodes should run, and the refusals of a spec's version."""
 
-from __future__ import annotations
-
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.reasons import Reason
 from sluice.plan.cluster.nodes.identity import ClusterIdentity, version_key

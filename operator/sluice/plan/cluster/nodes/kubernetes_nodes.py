@@ -1,7 +1,5 @@
 """Kubernetes nodes, as far as the placement of Kafka's nodes depends on them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The observed state of a cluster's nodes, partitions and quorum, from which restarts and evictions are decided."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

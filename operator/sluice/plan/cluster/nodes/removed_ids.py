@@ -4,8 +4,6 @@ A pool's nodes are its lowest ids that aren't listed. So a mistyped id, or an id
 remove the broker with the highest id. The rule: a change of the list may only remove brokers that the list contains.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Admission of changes that remove brokers from a pool. `sluice.plan.cluster.nodes.removed_ids` has the rule."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The brokers that a cluster's spec asks for. Brokers that are leaving still run, but nothing may depend on them."""
 
-from __future__ import annotations
-
 from sluice.api.cluster import MessagingClusterSpec, Role
 from sluice.api.objects import Cluster
 from sluice.plan.kafka_types import SpecBrokers

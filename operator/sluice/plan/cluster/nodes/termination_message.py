@@ -4,8 +4,6 @@ The container's first process writes it (broker_image/README.md). If that proces
 epochs that `broker_fencing` reads instead.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

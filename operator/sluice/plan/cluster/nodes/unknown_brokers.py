@@ -1,7 +1,5 @@
 """Warns of brokers that Kafka knows but that have no Kubernetes objects, as after restoring an older backup."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from sluice.plan.cluster.nodes.node_and_kafka_state import KafkaState

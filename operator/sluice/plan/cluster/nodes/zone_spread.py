@@ -1,7 +1,5 @@
 """Decides from the placement of voters and replicas whether a cluster survives losing a zone or a Kubernetes node."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The zone of each node in a pool with ``zones``: new nodes are spread evenly, and a node stays with its volume."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

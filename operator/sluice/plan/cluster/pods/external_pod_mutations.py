@@ -1,7 +1,5 @@
 """Changes that policies, LimitRanges and autoscalers make to the pods of nodes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final

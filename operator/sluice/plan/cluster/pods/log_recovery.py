@@ -5,8 +5,6 @@ it is interrupted. Kafka has two gauges only during that time, of the logs and s
 doesn't help: that stays at STARTING.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final

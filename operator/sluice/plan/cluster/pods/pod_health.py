@@ -3,8 +3,6 @@
 A pod is stuck if it crashes, if its image is missing, or if it can't be scheduled.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Any, Final

@@ -4,8 +4,6 @@ A new pod has a new address. For a while after it has become ready, caches of DN
 none, and a network plugin may not have applied its NetworkPolicy yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Finds the pod templates of a MessagingCluster that the API server has to validate before the cluster is admitted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 

@@ -5,8 +5,6 @@ pauses before each restart while a drain may be waiting. Unlike restarting the n
 also serves a node that has had its restart, works without permission to read Nodes, and keeps the order of canaries.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, Final

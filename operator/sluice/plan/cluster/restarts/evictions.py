@@ -8,8 +8,6 @@ A budget can't protect one node more than the others. So it is closed beside a *
 with its data, and the nodes on drained machines are left out one at a time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final

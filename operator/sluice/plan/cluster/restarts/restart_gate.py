@@ -32,8 +32,6 @@ waits for each node that isn't ready, unless that node is *idle*, which means th
 `find_nodes_lost_in_restarts` has the exception to that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain

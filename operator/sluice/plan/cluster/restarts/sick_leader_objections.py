@@ -5,8 +5,6 @@ restart and an eviction may stop it if each of these partitions has an eligible 
 doesn't wait for nodes that Kafka knows to be down.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The restart gate's checks of one node: whether the partitions and the controller quorum can do without it now."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -4,8 +4,6 @@ A claim records which of its keys came from the spec. So a key that leaves the s
 tools are kept. ``managedFields`` wouldn't do, since backups don't keep them.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

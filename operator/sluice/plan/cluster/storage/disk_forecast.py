@@ -6,8 +6,6 @@ full within the hour is reported after minutes, and a disk that is full within d
 just started neither raises a false warning nor withdraws a warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

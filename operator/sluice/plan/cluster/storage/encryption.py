@@ -3,8 +3,6 @@
 Kubernetes has no field for it. Provisioners and parameters are those of each driver's documentation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -5,8 +5,6 @@ up, so the usual warnings apply. The exception is a small broker with far more f
 on a laptop, where each download would otherwise look like a disk that is about to be full.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ measurement of the file system that the previous step has produced. The operator
 killed at any time.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

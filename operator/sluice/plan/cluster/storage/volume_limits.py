@@ -1,7 +1,5 @@
 """Finds the brokers whose pool sets ``storage.growTo``, and checks that field in admission."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 

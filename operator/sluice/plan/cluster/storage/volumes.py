@@ -1,7 +1,5 @@
 """Decides which of the nodes' volumes are created or expanded, and which changes of their size are refused."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final

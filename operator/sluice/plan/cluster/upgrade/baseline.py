@@ -5,8 +5,6 @@ nodes beside the canary can't always show what is usual. None is left in the las
 writes through all brokers that it copies from.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta

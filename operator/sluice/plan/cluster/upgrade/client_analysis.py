@@ -16,8 +16,6 @@ A pause continues while the upgraded brokers' offsets remain silent. A refused p
 and its whole topic then falls silent without a refusal. That is a worse outage, and not the end of a batch job.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final

@@ -4,8 +4,6 @@ No single counter shows every bad change. A request that is too large, for examp
 error code. The counters run from the start of the broker's process, so only the difference of two readings matters.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Clients back off after a failure, so four errors in a minute can mean that a gro
 recognized by its persistence, and not by a share of the requests.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import pairwise

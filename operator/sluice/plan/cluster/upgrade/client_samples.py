@@ -1,7 +1,5 @@
 """Samples of a cluster's clients during an upgrade: what a sample contains, and when and of what it is taken."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice, pairwise

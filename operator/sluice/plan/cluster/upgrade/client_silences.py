@@ -4,8 +4,6 @@ Only a complete stop counts. A producer without keys spreads its records so unev
 nothing in a minute.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Feature levels that remain to be finalised after an upgrade: the step that can't be undone."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

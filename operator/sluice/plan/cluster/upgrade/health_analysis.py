@@ -5,8 +5,6 @@ deadlines count from when a node became unready, or last made progress. `rollbac
 all.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Whether brokers are catching up, though none of their replicas is in sync yet: a large partition can take hours."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

@@ -3,8 +3,6 @@
 Pure. A node's counters run from its start and are read twice or more. The difference is its load in that time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from statistics import median

@@ -4,8 +4,6 @@ A node's *previous* revision is the last one that was proven: the one that it ra
 completed. Further changes of the spec leave it as it is, so that a rollback never ends halfway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum

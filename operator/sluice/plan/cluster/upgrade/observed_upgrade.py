@@ -1,7 +1,5 @@
 """The observations from which the next step of an upgrade is decided."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 

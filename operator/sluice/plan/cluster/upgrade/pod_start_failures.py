@@ -1,7 +1,5 @@
 """Finds what keeps Kafka from starting in a node's pod, and whether a change to the pod can have caused that."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import Enum
 from typing import Any, Final

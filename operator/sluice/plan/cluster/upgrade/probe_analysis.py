@@ -3,8 +3,6 @@
 Pure. A missing measurement is no success: without enough measurements the upgrade pauses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ Pure. As in Argo Rollouts an answer is good, beyond its limits, or missing: an a
 doesn't answer, is neither success nor failure, and the upgrade pauses.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import math
 import re

@@ -5,8 +5,6 @@ and now only lacks a place to run, if it lagged before it got the revision, or i
 same trouble. A rollback would restart every upgraded node, and help none. So the upgrade waits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from datetime import timedelta

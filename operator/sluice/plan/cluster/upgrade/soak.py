@@ -1,7 +1,5 @@
 """The soak of upgraded nodes: which nodes are watched, since when, and for how long."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime

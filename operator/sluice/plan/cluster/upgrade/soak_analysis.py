@@ -1,7 +1,5 @@
 """The analyses of a soak, applied to an observed upgrade: which brokers and which measurements each of them gets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from functools import partial

@@ -5,8 +5,6 @@ the clock stops and then continues. It doesn't begin again, because a soak of a 
 that are replaced daily. Nodes that aren't upgraded don't affect it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 

@@ -11,8 +11,6 @@ a controller that doesn't lead. A node that is controller and broker is canary f
 their own, the first broker is a canary too, once all controllers are upgraded.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The verdict that each analysis of upgraded nodes returns."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum

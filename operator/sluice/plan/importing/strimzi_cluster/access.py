@@ -1,7 +1,5 @@
 """The access of the clients that no KafkaUser describes: anonymous clients, and super users."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final

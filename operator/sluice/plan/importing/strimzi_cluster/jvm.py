@@ -1,7 +1,5 @@
 """The heap and the Java options of a converted node pool."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

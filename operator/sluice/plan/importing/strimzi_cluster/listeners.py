@@ -4,8 +4,6 @@ Addresses outside Kubernetes are never copied. They lead to the old brokers unti
 running consumer that found the new cluster under them would continue from the wrong offsets.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The namespaces of a converted cluster's Topics and Users."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Final

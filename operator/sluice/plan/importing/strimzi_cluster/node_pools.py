@@ -1,7 +1,5 @@
 """The node pools of a converted cluster, from KafkaNodePools, or from the brokers and ZooKeeper of a Kafka object."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

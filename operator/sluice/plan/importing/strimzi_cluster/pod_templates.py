@@ -1,7 +1,5 @@
 """The pod template of a converted node pool."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final

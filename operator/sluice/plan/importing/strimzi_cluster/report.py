@@ -1,7 +1,5 @@
 """The report's lines about the fields of a Kafka object and its node pools that aren't converted."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from enum import Enum, auto
 from typing import Final

@@ -1,7 +1,5 @@
 """Converts a Kafka object, its node pools, topics and users, so that clients can keep their configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 

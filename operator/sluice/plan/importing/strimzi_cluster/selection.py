@@ -1,7 +1,5 @@
 """Finds the objects of one Strimzi cluster in the input, and reports all other objects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The Kafka version, broker settings and log levels of a converted cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """Advice on the fields of a Kafka object and its node pools that the conversion hasn't read."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

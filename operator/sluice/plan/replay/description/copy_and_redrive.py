@@ -1,7 +1,5 @@
 """The description of a Copy or a Redrive: which records it reads, how it changes them, and where it writes them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The description of a ReplayJob of any mode. Whatever changes the hash of its plan also changes the description."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The parts of a spec that the descriptions of all modes share: clusters, bounds, partitions and confirmations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 

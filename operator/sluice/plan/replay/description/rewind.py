@@ -1,7 +1,5 @@
 """The description of a Rewind."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from sluice.api.replay_rewind import SHOWN, Rewind, RewindStatus, RewindTopic, RewoundPosition

@@ -1,7 +1,5 @@
 """The schemas with which a Copy or a Redrive reads, validates and converts records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -3,8 +3,6 @@
 Keys, headers and expressions are never shortened, because each of them affects the selection.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from datetime import datetime

@@ -4,8 +4,6 @@ For each producer brokers report the time of its last records. The client chose 
 wrote only where records have about the present time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Plans a replay from an archive: which topic id it reads, who may read it, and which offsets are missing."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import replace
 from typing import Final

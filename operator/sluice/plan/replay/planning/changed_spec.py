@@ -5,8 +5,6 @@ provided that this is one offset range in each partition and follows all that wa
 refused. No advice names a time: a plan shows which offsets were read, not whether records of its times came later.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ records that other producers write to the target meanwhile would count in only s
 Workers load this module: it does without the models of the API.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Checks a replay against the ``delivery`` and ``partitioner`` fields of its Topics."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 

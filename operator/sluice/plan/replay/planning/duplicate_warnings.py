@@ -1,7 +1,5 @@
 """A plan's warnings about records that other replays have copied to the same topic, or are copying now."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final

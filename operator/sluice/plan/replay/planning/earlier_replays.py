@@ -3,8 +3,6 @@
 The records that two replays have in common are found by Kafka's ids of their topics, by offsets and by times.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Estimate of a replay's size and duration, from a few batches of its range."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence

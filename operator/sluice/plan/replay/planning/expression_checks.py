@@ -1,7 +1,5 @@
 """The check of all expressions of a ReplayJob against the schemas of the topics that it reads."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A replay's plan, decided once: the frozen range, the assignment to workers, warnings and refusals."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The gaps of a plan: offsets between a partition's start and end that a Redrive or a dismissal leaves out."""
 
-from __future__ import annotations
-
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.offset_ranges import (
     MOST_RANGES,

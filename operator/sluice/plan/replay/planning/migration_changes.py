@@ -1,7 +1,5 @@
 """The lists in a migration's plan: for each version, the fields that are dropped and those that get a default."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The warnings of a dry run that has no estimate."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.replay_plan import ReplayPlan

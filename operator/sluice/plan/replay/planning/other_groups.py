@@ -1,7 +1,5 @@
 """The other consumer groups that a Redrive affects: they get its records too, or share its dead-letter topic."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from sluice.api.objects import ConsumerGroup

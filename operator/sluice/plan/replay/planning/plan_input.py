@@ -1,7 +1,5 @@
 """Input of a replay's plan: the observed state of its topics."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime

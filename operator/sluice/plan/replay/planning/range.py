@@ -1,7 +1,5 @@
 """Resolves the range in a replay's spec to the requested start and end in each partition."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Finds the offset at which a range with an end time ends, and decides how far planning reads beyond that time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """A plan's warnings about its range, and the clauses that repeat them in the replay's result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final

@@ -1,7 +1,5 @@
 """Plans where a Copy or a Redrive sends records: its source and targets, their checks, and their part of the hash."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

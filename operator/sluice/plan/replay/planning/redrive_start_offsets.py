@@ -8,8 +8,6 @@ A dismissal or a Redrive from ``Waiting`` also shows that nothing waited before 
 back, even if the progress of a still earlier Redrive is no longer known.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple

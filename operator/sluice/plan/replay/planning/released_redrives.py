@@ -3,8 +3,6 @@
 An entry has a hash of its spec, and the plan has the routes. So the usual specs can be hashed again, and compared.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from sluice.api.choices import DeadLetterFormat

@@ -1,7 +1,5 @@
 """Data residency: whether the records of a replay stay within the regions that their topics are restricted to."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

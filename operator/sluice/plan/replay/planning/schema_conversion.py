@@ -1,7 +1,5 @@
 """A replay's ``target.schema``: the map of schema ids, its refusals and its warnings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Plans how a replay selects and changes records: these settings' part of the plan's hash, refusals and warnings."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

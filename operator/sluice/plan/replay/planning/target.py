@@ -1,7 +1,5 @@
 """The target of a replay: its cluster, its partitioning, and the rule that old values don't come after newer ones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Warnings of a plan about the settings of its target, by which copied records are deleted, altered or rejected."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Final

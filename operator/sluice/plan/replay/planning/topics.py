@@ -1,7 +1,5 @@
 """The topics that a replay reads and writes, and the consumer group whose lag it watches."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.objects import ReplayJob

@@ -4,8 +4,6 @@ The ledger's offsets mean nothing after a restore or a promotion, but the offset
 never have members, and only the end of a restore or a promotion uses their offsets.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final

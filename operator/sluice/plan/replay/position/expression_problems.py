@@ -1,7 +1,5 @@
 """Counts the records that a selection's expression had problems with, by cause, and stores and describes the counts."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from typing import Final, NamedTuple, Protocol

@@ -4,8 +4,6 @@ A dead letter is *handled* if the Redrive's filters and times select it, whether
 without a record, such as transaction markers, count as handled if the record before them is.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Offset metadata that a replay commits with each position: the counts so far, invalid records, and the owner."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterable, Sequence

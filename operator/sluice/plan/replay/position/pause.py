@@ -1,7 +1,5 @@
 """The reason why a worker pauses, which it commits with its position, and the message about it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The note that a restore's worker commits with a partition's position, to explain why it doesn't advance."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 TARGET_TRUNCATED: Final = "Truncated"

@@ -4,8 +4,6 @@ A position has the target offset of each bookmark that has a copied record at or
 last copied record. It has nothing before the first record is copied.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The clients that keep Sluice from moving a group's offsets, and what the user can do about them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

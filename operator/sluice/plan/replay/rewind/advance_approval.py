@@ -4,8 +4,6 @@ The group's offsets keep changing until its consumers stop. So such a plan is id
 the most that it may skip, and keeps its hash when the moves are planned again after the stop.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Sentences about a Rewind's status for people who confirm or approve it, in a terminal or in the dashboard."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sluice.api.replay_rewind import Rewind, RewindStatus, RewoundPosition

@@ -4,8 +4,6 @@ The group keeps reading until its consumers stop, which can be days later. By th
 the same request would move it back. So a Rewind whose dry run moves nothing back is created with ``onlyForward``.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.objects import ReplayJob

@@ -1,7 +1,5 @@
 """A Rewind's plan: the new positions of a group, or the previous ones for its undo."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace

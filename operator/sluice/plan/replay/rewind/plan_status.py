@@ -1,7 +1,5 @@
 """A Rewind's plan as users see it: in ``status.rewind``, and in words."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sluice.api.replay_rewind import SHOWN, RewindStatus, RewoundPosition

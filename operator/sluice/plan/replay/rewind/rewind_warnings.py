@@ -1,7 +1,5 @@
 """The sentences of the warnings in the plan of a Rewind, and of its undo."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Final

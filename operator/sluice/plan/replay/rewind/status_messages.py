@@ -1,7 +1,5 @@
 """Reports on a Rewind, beside those in `sluice.plan.replay.status_messages` that fit every ReplayJob."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The operator fences a node whose container died: once, through whoever decides, and only if it leads."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from typing import Any

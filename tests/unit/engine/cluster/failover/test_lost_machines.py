@@ -1,7 +1,5 @@
 """What is done for nodes whose machines are lost: as little as possible, and only what they may."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

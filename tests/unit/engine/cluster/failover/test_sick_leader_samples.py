@@ -1,7 +1,5 @@
 """Samples of the offsets around suspected leaders: which requests they need, and what a silent broker costs."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """What becomes of confirmations of unclean elections, whatever fails and whoever dies in between."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A cluster that began with one broker survives the loss of that broker, once it has others."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """Leaderships go back once nodes serve again, and all partitions are asked for only when a node has become ready."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Three nodes, and the counters that they serve."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Samples of a cluster's clients: which offsets are read, how often, and what a sample says if Kafka fails."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import timedelta
 

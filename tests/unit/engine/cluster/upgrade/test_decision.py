@@ -1,7 +1,5 @@
 """What nodes are to run, by what Kubernetes shows of them."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Feature levels that upgrades leave: what is told of them, and when they are raised."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What is measured of upgraded nodes: since when, how often, and what is said where nothing can be."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

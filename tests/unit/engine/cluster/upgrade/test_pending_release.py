@@ -1,7 +1,5 @@
 """Nodes may wait for months for a maintenance window. Changes that can't wait happen all the same."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Nodes carry the hash of their spec. If a release computed another one, upgrading the operator would restart them."""
 
-from __future__ import annotations
-
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.engine.cluster.nodes import hash_pool_spec
 

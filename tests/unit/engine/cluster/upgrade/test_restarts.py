@@ -1,7 +1,5 @@
 """How pods are read."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """What counts as asked for by the user, and what comes of another release of Sluice."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

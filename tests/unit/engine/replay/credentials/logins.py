@@ -1,7 +1,5 @@
 """An external cluster at which Sluice has to log in."""
 
-from __future__ import annotations
-
 from harness.simulated_engine.world import CLUSTER, World
 from harness.tls.certificates import CertificateAuthority
 from tests.unit.engine.replay.replays import put_cluster, put_login

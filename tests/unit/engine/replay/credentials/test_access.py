@@ -1,7 +1,5 @@
 """As whom a replay's workers come to an external cluster, and what they leave there."""
 
-from __future__ import annotations
-
 import base64
 from datetime import timedelta
 from typing import Any

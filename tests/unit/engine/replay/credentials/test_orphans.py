@@ -1,7 +1,5 @@
 """What replays left in Kafka when their end couldn't take it back."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

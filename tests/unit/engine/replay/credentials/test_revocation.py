@@ -1,7 +1,5 @@
 """A replay whose credentials are revoked: cut off first and told afterwards, whatever refuses and whoever dies."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """A replay that has failed at an invalid record, for tests of the replay that continues it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.simulated_engine.world import World

@@ -1,7 +1,5 @@
 """Versions of a schema, and the specs of replays that read or migrate them."""
 
-from __future__ import annotations
-
 import json
 
 from tests.unit.worker.selection.values import order

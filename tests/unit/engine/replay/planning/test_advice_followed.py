@@ -3,8 +3,6 @@
 Then the target has all that they asked for, each record once and in order. The checks use nothing of `plan`.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,7 +1,5 @@
 """A replay that an invalid record has ended, applied again with another `onInvalid`: it goes on where it was."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

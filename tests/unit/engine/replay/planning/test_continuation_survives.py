@@ -1,7 +1,5 @@
 """An operator dies while a replay takes over what an earlier spec has left: no record is lost, and none comes twice."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.simulated_engine.world import World

@@ -1,7 +1,5 @@
 """Which partitions and topics a replay takes over from an earlier spec, and from where each goes on."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Who counts as a live writer of a replay's target."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta

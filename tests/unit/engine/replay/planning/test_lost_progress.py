@@ -1,7 +1,5 @@
 """What an earlier spec has copied can't be known any more, or says nothing about the topics that are there now."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

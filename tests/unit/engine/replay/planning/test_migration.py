@@ -1,7 +1,5 @@
 """Plans of replays that read versions of a schema, translate their ids, or migrate values."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from contextlib import asynccontextmanager

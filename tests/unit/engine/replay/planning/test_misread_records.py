@@ -1,7 +1,5 @@
 """Plans that would take records for something else are refused, or warn of it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

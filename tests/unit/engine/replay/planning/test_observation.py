@@ -1,7 +1,5 @@
 """What is looked at before a plan is made: whose transactions hold the source back, how much there is to remember."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

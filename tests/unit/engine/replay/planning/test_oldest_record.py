@@ -1,7 +1,5 @@
 """The age of the oldest record is its own, also where Kafka's lookup finds a transaction marker or nothing."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

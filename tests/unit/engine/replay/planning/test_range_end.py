@@ -1,7 +1,5 @@
 """Ranges by time on partitions as Kafka has them: with markers, records dated ahead, backfills and late records."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

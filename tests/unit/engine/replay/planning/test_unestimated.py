@@ -1,7 +1,5 @@
 """A dry run without an estimate says why it has none, and what to do."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any

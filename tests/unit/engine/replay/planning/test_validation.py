@@ -1,7 +1,5 @@
 """Replays that hold values to the target's schema: whose it is, how long it counts, and what stands for it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import Any

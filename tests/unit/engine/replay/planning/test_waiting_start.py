@@ -1,7 +1,5 @@
 """Redrives from `Waiting`, week after week: each dead letter is sent once, whatever became of the earlier Redrives."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """A source partition whose batches have the timestamps that a test chooses."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 

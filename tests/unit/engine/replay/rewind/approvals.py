@@ -1,7 +1,5 @@
 """A Rewind that ann requests and bob approves."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.simulated_engine.world import World

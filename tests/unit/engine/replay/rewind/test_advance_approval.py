@@ -1,7 +1,5 @@
 """A Rewind that is approved while its consumers still run."""
 
-from __future__ import annotations
-
 import json
 from datetime import timedelta
 from typing import Any

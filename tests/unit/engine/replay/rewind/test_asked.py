@@ -1,7 +1,5 @@
 """What people ask of a Rewind: to be undone, to rest, to be given up."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

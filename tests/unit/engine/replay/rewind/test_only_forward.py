@@ -1,7 +1,5 @@
 """A Rewind with ``onlyForward`` leaves a group where it has passed the target."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

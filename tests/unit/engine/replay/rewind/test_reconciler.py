@@ -1,7 +1,5 @@
 """The Rewind reconciler: moved once, only while nobody is there, and never without a snapshot."""
 
-from __future__ import annotations
-
 import json
 from datetime import timedelta
 from typing import Any

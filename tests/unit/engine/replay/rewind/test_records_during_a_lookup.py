@@ -1,7 +1,5 @@
 """A record reaches a quiet partition while Sluice looks for the offset at a time."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from itertools import count
 

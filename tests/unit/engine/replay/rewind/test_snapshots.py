@@ -1,7 +1,5 @@
 """Rewinds to the scheduled snapshots of a group, by name and by time."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A Rewind that skips no record says that it succeeded, and sounds like no loss. Skipped records are reported."""
 
-from __future__ import annotations
-
 from harness.simulated_engine.world import World
 from tests.unit.engine.replay.loss_words import find_losses
 

@@ -1,7 +1,5 @@
 """Warnings on log levels, and the loggers that can't be changed."""
 
-from __future__ import annotations
-
 import pytest
 
 from harness.builds.cache import ROOT

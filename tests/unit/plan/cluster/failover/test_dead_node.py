@@ -1,7 +1,5 @@
 """Which node is fenced, as the status of its pod says it, and which never."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta

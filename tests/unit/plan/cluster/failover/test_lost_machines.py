@@ -1,7 +1,5 @@
 """When a machine is lost, and what is on it. That its kubelet says nothing is never enough."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A volume is given up only where that is asked for, and nobody misses what is on it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import pytest

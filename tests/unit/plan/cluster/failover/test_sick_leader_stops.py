@@ -1,7 +1,5 @@
 """The guards around a sick leader's stop: for a rollback, a request, an eviction, and Sluice's own decision."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

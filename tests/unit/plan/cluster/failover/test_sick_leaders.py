@@ -1,7 +1,5 @@
 """A sick leader is told from sick followers, an overload, idle partitions and followers that catch up."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

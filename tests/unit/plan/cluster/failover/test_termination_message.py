@@ -1,7 +1,5 @@
 """What a node's container has said at its end, as its pod's status has it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Records are given up only by a word that names exactly what, and once."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

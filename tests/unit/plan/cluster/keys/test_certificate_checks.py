@@ -1,7 +1,5 @@
 """Files as people have them become a chain that works, or are refused with the cause."""
 
-from __future__ import annotations
-
 import base64
 import itertools
 import textwrap

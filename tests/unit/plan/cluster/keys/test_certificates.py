@@ -1,7 +1,5 @@
 """When certificates are made anew, and what the real ones hold."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import UTC, datetime, timedelta
 

@@ -1,7 +1,5 @@
 """A listener's certificate is replaced only by one that works, and only when clients can trust it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Another listeners' CA: nobody is refused, wherever the operator is killed and however late brokers load."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 

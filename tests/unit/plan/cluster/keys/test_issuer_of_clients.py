@@ -1,7 +1,5 @@
 """Another authority signs clients: whenever the operator dies, and whatever it finds gone, no client is refused."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The times at which a cluster's certificates and CAs are replaced."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from sluice.api.certificates import KeyStatus, Subject

@@ -1,7 +1,5 @@
 """Which listener clients use: the order of a list that is a map means nothing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What is told of TLSRoutes: by the words of Gateways, and by what isn't there."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

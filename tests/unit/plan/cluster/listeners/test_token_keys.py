@@ -1,7 +1,5 @@
 """Brokers get only public keys, and keep the last good ones of the same issuer."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Listeners that accept tokens from Kubernetes or from a company's issuer."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sluice.api.listener import Listener

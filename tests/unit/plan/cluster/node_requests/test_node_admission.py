@@ -1,7 +1,5 @@
 """Admission of the annotations that restart a node and drain brokers."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The restart gate's decision on the one node that a user has asked for."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The annotation that requests a restart, and its record in the status."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """Who votes among the controllers: one change at a time, whatever has happened since the last one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 import pytest

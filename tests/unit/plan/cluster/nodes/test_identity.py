@@ -1,7 +1,5 @@
 """Identity of a cluster."""
 
-from __future__ import annotations
-
 import dataclasses
 import itertools
 

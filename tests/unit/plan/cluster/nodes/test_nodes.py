@@ -1,7 +1,5 @@
 """Decisions about a cluster as a whole."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Admission of changes to a pool's removedIds."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.api.node_requests import DRAIN_ANNOTATION

@@ -1,7 +1,5 @@
 """The gate's answer on evictions: which pod Kubernetes may take, and when none."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

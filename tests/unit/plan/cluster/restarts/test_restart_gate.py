@@ -1,7 +1,5 @@
 """The gate of a rolling restart."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

@@ -1,7 +1,5 @@
 """When a disk will be full: told in time, not for nothing, and written down only when it matters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Which StorageClasses and volumes are known to be encrypted."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

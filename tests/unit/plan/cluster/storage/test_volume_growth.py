@@ -1,7 +1,5 @@
 """When a volume with ``growTo`` grows, by how much, and what is reported about it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 

@@ -1,7 +1,5 @@
 """What admission and the doctor say about ``growTo`` and the claims' labels and annotations."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.plan.admission.rules import ClusterView, find_warnings, list_refusals

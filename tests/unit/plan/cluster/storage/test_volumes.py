@@ -1,7 +1,5 @@
 """Sizes of volumes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

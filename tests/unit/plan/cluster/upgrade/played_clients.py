@@ -1,7 +1,5 @@
 """Three brokers with clients whose offsets and failures follow the time. Broker n leads partition n of each topic."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 

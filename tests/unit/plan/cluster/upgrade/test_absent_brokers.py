@@ -1,7 +1,5 @@
 """An upgrade goes on without brokers that were replaced, unless its own restarts lose them one after the other."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from sluice.api.upgrade import UpgradePhase

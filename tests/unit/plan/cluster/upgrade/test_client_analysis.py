@@ -1,7 +1,5 @@
 """The verdict on a canary by refusals and silences. Broker 1 gets the change in second 1000."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Which feature levels are raised after an upgrade."""
 
-from __future__ import annotations
-
 from sluice.plan.cluster.upgrade.feature_levels import Feature, is_irreversible, oldest_reader, pending_features
 from sluice.versions import KAFKA_VERSIONS
 

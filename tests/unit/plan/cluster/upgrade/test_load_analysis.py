@@ -1,7 +1,5 @@
 """Upgraded nodes by their own metrics: busy request handlers, long garbage collections, lost disks."""
 
-from __future__ import annotations
-
 from sluice.api.upgrade_analysis import LoadLimits
 from sluice.plan.cluster.upgrade.load_analysis import LoadCounters, NodeLoad, NodeLoads, assess_loads, measure_load
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict

@@ -1,7 +1,5 @@
 """What an upgrade is blamed for, and what has other causes."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """What keeps Kafka from running in a pod, and which of it a change can cause."""
 
-from __future__ import annotations
-
 import pytest
 
 from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle, find_obstacle, list_possible_obstacles

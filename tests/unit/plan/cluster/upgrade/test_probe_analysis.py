@@ -1,7 +1,5 @@
 """Whether upgraded brokers do as well as the others."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

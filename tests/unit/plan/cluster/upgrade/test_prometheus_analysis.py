@@ -1,7 +1,5 @@
 """Queries of the user's own: what is asked, and what a row of answers comes to."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

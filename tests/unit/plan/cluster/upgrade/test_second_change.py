@@ -1,7 +1,5 @@
 """The spec, or the release of Sluice, changes again in the middle of an upgrade."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from sluice.api.upgrade import UpgradePhase

@@ -1,7 +1,5 @@
 """Upgrades of a cluster with clients: the sampling before the canary, the clock of a soak, pauses and rollbacks."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 

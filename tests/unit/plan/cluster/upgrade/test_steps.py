@@ -1,7 +1,5 @@
 """Upgrades, played to their end: whatever breaks, whenever the operator dies, whatever is asked for meanwhile."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """A cluster of which an upgrade's plan is asked again and again, with time that passes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta

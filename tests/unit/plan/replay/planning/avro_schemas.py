@@ -1,7 +1,5 @@
 """Avro schemas of orders, as a registry returns them."""
 
-from __future__ import annotations
-
 import json
 
 from sluice.schema.schema_text_and_versions import SchemaText

@@ -1,7 +1,5 @@
 """Specs and observed topics, as the input of a replay's plan."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any

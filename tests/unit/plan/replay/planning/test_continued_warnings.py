@@ -1,7 +1,5 @@
 """A replay that goes on with a changed spec has the range of its first plan, and tells what that one left out."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A ReplayJob that is applied with another spec: what it has copied already isn't copied again."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The end of a range by time: no transaction marker and no record dated ahead hides records behind it."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """What a few batches say about a whole range."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

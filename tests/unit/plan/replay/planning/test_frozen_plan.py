@@ -1,7 +1,5 @@
 """Plans of replays: the frozen range, who copies what, what is refused, and what one should know."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

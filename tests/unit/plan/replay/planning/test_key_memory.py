@@ -1,7 +1,5 @@
 """Replays that may have to remember more keys than a worker can: their plans say so, and what to do."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

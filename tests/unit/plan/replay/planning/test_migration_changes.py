@@ -1,7 +1,5 @@
 """The fields that a migration's plan lists as dropped or defaulted, and its notes."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Several topics in one replay: one plan, in which each is judged as if it were the only one."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

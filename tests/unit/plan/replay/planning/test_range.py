@@ -1,7 +1,5 @@
 """How a range is said: back from now, from a snapshot, otherwise in single partitions; frozen once, known as said."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

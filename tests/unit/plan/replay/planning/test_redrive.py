@@ -1,7 +1,5 @@
 """The plan of a Redrive: whose it is, what it freezes, and what is refused of each of its targets."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import Any

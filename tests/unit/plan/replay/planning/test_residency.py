@@ -1,7 +1,5 @@
 """Records of topics that are held to regions: where they may go, and what is said to who wants them elsewhere."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

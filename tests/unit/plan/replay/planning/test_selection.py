@@ -1,7 +1,5 @@
 """What a replay takes and changes, as its plan sees it: whose key it has, what is refused, what workers are told."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

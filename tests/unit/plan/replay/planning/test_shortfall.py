@@ -1,7 +1,5 @@
 """A range that comes to less than was asked for, or to nothing, says so in the plan."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

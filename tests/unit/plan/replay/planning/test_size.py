@@ -1,7 +1,5 @@
 """Plans that Kubernetes can't store are refused in words."""
 
-from __future__ import annotations
-
 import bisect
 from datetime import UTC, datetime
 

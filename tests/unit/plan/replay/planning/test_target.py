@@ -1,7 +1,5 @@
 """Which partitions of its target a replay writes to: what is refused, whose plan it is, what workers are told."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Specs and observed groups, as the input of a Rewind's plan."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Plans that are made while a group has members: their approval covers nothing that the approver didn't see."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Plans of Rewinds: where positions go, what is refused, what one should know, and that undoing puts them back."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
