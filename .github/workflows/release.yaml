@@ -1,4 +1,4 @@
-# A tag v0.6.0 makes the release 0.6.0, in the registry of the repository's variable RELEASE_REGISTRY (a host and a path), with
+# A tag v0.7.0 makes the release 0.7.0, in the registry of the repository's variable RELEASE_REGISTRY (a host and a path), with
 # the login of its secrets RELEASE_USER and RELEASE_PASSWORD. Without them: in GitHub's own registry, beside this repository.
 name: release
 on:

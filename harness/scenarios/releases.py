@@ -28,9 +28,11 @@ FOURTH: Final = "6dc17d0b"
 """Commit of release 0.4.0, which added standbys, with format 1 of handovers, a standby's record and its offset map."""
 FIFTH: Final = "b091b28b"
 """Commit of release 0.5.0, which added listeners without authentication, and tails of restore points."""
-RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH)
+SIXTH: Final = "951df9849"
+"""Commit of release 0.6.0, which added only fields to the stored formats."""
+RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH)
 PREVIOUS: Final = RELEASES[-1]
-"""The only release to which a rollback is supported."""
+"""The only release from which a running installation can be upgraded."""
 _REPORTED: Final = "0.1.0"
 """The version that the first three releases report."""
 _VERSIONS: Final = {
@@ -39,6 +41,7 @@ _VERSIONS: Final = {
     THIRD: _REPORTED,
     FOURTH: "0.4.0",
     FIFTH: "0.5.0",
+    SIXTH: "0.6.0",
 }
 """The version with which each release's images are built."""
 _PACKAGE: Final = "operator/sluice"
@@ -51,6 +54,7 @@ _CODECS: Final = {
     THIRD: ("kafka/records/codec.c", "kafka/records/avro.c"),
     FOURTH: ("kafka/records/codec.c", "kafka/records/avro.c"),
     FIFTH: ("kafka/records/codec.c", "kafka/records/avro.c", "kafka/records/keys.c"),
+    SIXTH: ("kafka/records/codec.c", "kafka/records/avro.c", "kafka/records/keys.c"),
 }
 
 

@@ -8,7 +8,7 @@ replicas: 1
 image:
   repository: localhost/sluice/operator
   # Tag of the image for the operator and its workers. Defaults to the chart's appVersion. To pin a digest, set
-  # image.tag: "0.6.0@sha256:…".
+  # image.tag: "0.7.0@sha256:…".
   tag: ""
   pullPolicy: IfNotPresent
 

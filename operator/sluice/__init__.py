@@ -1,3 +1,3 @@
 """Sluice: a Kubernetes operator for Apache Kafka whose speciality is replay."""
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"

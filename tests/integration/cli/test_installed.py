@@ -69,7 +69,7 @@ def run(*command: object, folder: Path, **more: str) -> str:
 
 
 def test_the_plugin_prints_its_version_and_the_options_of_a_replay(programs: Path, tmp_path: Path) -> None:
-    assert run(programs / "kubectl-sluice", "version", folder=tmp_path).strip() == "0.6.0"
+    assert run(programs / "kubectl-sluice", "version", folder=tmp_path).strip() == "0.7.0"
     assert "Usage: kubectl sluice topic" in run(programs / "kubectl-sluice", "topic", "--help", folder=tmp_path)
     assert "--rewind" in run(programs / "kubectl-sluice", "replay", "create", "--help", folder=tmp_path)
 

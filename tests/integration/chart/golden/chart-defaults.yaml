@@ -6,9 +6,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - admissionregistration.k8s.io
@@ -274,9 +274,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
 rules:
 - apiGroups:
@@ -311,9 +311,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
@@ -353,9 +353,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -383,9 +383,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -413,9 +413,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -436,9 +436,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -498,9 +498,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -541,9 +541,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   replicas: 1
   selector:
@@ -573,7 +573,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
       - name: operator
-        image: localhost/sluice/operator:0.6.0
+        image: localhost/sluice/operator:0.7.0
         imagePullPolicy: IfNotPresent
         command:
         - sluice
@@ -598,9 +598,9 @@ spec:
         - name: SLUICE_WEBHOOK_CONFIGURATION
           value: chart-sluice
         - name: SLUICE_OPERATOR_IMAGE
-          value: localhost/sluice/operator:0.6.0
+          value: localhost/sluice/operator:0.7.0
         - name: SLUICE_BROKER_IMAGE
-          value: localhost/sluice/broker:0.6.0-kafka-{version}
+          value: localhost/sluice/broker:0.7.0-kafka-{version}
         - name: SLUICE_IMAGE_PULL_SECRETS
           value: ''
         - name: SLUICE_CLUSTER_DOMAIN
@@ -715,7 +715,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: let-go
-        image: localhost/sluice/operator:0.6.0
+        image: localhost/sluice/operator:0.7.0
         imagePullPolicy: IfNotPresent
         command:
         - python3
@@ -747,9 +747,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 webhooks:
 - name: guard-replayjobs.sluice.dev
   admissionReviewVersions:
@@ -1110,9 +1110,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -1178,9 +1178,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1222,9 +1222,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   selector:
     app.kubernetes.io/name: sluice
@@ -1244,9 +1244,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     sluice.dev/metrics: 'true'
 spec:
   clusterIP: None
@@ -1268,9 +1268,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -1295,9 +1295,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1327,9 +1327,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   policyName: chart-sluice-held
   validationActions:
@@ -1343,9 +1343,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   policyName: chart-sluice-holds
   validationActions:
@@ -1359,9 +1359,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 webhooks:
 - name: validate-messagingclusters.sluice.dev
   admissionReviewVersions:

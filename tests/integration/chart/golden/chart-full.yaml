@@ -6,9 +6,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - admissionregistration.k8s.io
@@ -61,9 +61,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
 rules:
 - apiGroups:
@@ -98,9 +98,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
@@ -140,9 +140,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -170,9 +170,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -200,9 +200,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -223,9 +223,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -285,9 +285,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -328,9 +328,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   replicas: 2
   selector:
@@ -559,9 +559,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 webhooks:
 - name: guard-replayjobs.sluice.dev
   admissionReviewVersions:
@@ -999,9 +999,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   podSelector:
     matchLabels:
@@ -1027,9 +1027,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -1048,9 +1048,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     team: kafka
 spec:
   namespaceSelector:
@@ -1084,9 +1084,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     team: kafka
 spec:
   groups:
@@ -1948,9 +1948,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -1992,9 +1992,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -2215,9 +2215,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -2462,9 +2462,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2483,9 +2483,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2504,9 +2504,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2548,9 +2548,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   selector:
     app.kubernetes.io/name: sluice
@@ -2570,9 +2570,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     sluice.dev/metrics: 'true'
   annotations:
     scrape: 'yes'
@@ -2596,9 +2596,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
   annotations:
     a: b
 ---
@@ -2626,9 +2626,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
     team: kafka
 spec:
   selector:
@@ -2650,9 +2650,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2689,9 +2689,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   policyName: chart-sluice-held
   validationActions:
@@ -2705,9 +2705,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 spec:
   policyName: chart-sluice-holds
   validationActions:
@@ -2721,9 +2721,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.6.0
+    helm.sh/chart: sluice-0.7.0
 webhooks:
 - name: validate-messagingclusters.sluice.dev
   admissionReviewVersions:
