@@ -1,6 +1,5 @@
 """An earlier release, made from the repository's history: its chart with the CRDs, and its images."""
 
-import hashlib
 import json
 import platform
 import shutil
@@ -14,9 +13,8 @@ from typing import Any, Final
 
 import pytest
 
-from harness.builds.cache import cached_folder, cached_state
+from harness.builds.cache import cached_folder
 from harness.scenarios.environment import ROOT, load_command, run
-from harness.scenarios.moved_modules import add_current_names, list_moved_modules
 
 FIRST: Final = "e05a022"
 """Commit of release 0.1.0."""
@@ -44,7 +42,6 @@ _VERSIONS: Final = {
     SIXTH: "0.6.0",
 }
 """The version with which each release's images are built."""
-_PACKAGE: Final = "operator/sluice"
 _VERSION: Final = "operator/sluice/__init__.py"
 _CHART: Final = "helm/sluice"
 _IMAGES: Final = "build/images"
@@ -132,15 +129,9 @@ def _build(commit: str, target: Path) -> None:
 
 
 def find_release_code(commit: str) -> Path:
-    """The folder in the cache with the files of a release, whose modules can be imported by their current names too."""
-    moves = list_moved_modules(ROOT / _PACKAGE)
-
-    def fill(folder: Path) -> None:
-        unpack_release(commit, folder / "code")
-        add_current_names(folder / "code" / _PACKAGE, moves)
-
-    stamp = hashlib.sha256(json.dumps([commit, moves]).encode()).hexdigest()
-    return (cached_state(f"release-code-{commit}", stamp, fill) / "code").resolve()
+    """The folder in the cache with the files of a release."""
+    folder = cached_folder(f"release-code-{commit}", commit, lambda work: unpack_release(commit, work / "code"))
+    return (folder / "code").resolve()
 
 
 def unpack_release(commit: str, folder: Path) -> None:
