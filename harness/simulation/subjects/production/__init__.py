@@ -30,8 +30,6 @@
 ``expired_folders.py`` stray folders that outlive their topic's retention; the check of which are deleted
 ``log_levels.py``  log levels; checks that nodes use them, and of their condition
 =================  ==========================================================================================
-
-The theme also runs on the packages of releases 0.3.0 and 0.4.0, so it uses what came later only if the package has it.
 """
 
 from harness.simulation.subjects.production.balancing import Balancing

@@ -2,7 +2,6 @@
 
 import json
 from collections import Counter
-from importlib.util import find_spec
 
 from harness.simulation.simulation import OPERATOR_PRINCIPAL
 from harness.simulation.subject import Subject, action
@@ -10,7 +9,6 @@ from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.production.machines import ZONES
 from harness.simulation.subjects.production.outages import PATIENCE, list_brokers
 
-HAS_OPTIONS = find_spec("sluice.api.rebalance_request") is not None
 BUSY_TOPIC = "orders"
 _RECORD_BYTES = 500
 _EXCLUSIONS = {None: (), "clicks": ("clicks",), "ord*": (BUSY_TOPIC,)}
@@ -20,8 +18,8 @@ _MEASURED_SECONDS = 400
 """After so long, a measurement contains nothing of the time before."""
 
 
-def _has_options(balancing, **_):
-    return HAS_OPTIONS and all(broker.rack for broker in balancing.simulation.kafka.brokers.values())
+def _has_racks(balancing, **_):
+    return all(broker.rack for broker in balancing.simulation.kafka.brokers.values())
 
 
 def _is_calm(balancing, **_):
@@ -31,7 +29,7 @@ def _is_calm(balancing, **_):
     is_current = balancing.simulation.get(CLUSTER)["metadata"]["generation"] == balancing.read_status().get(
         "observedGeneration"
     )
-    return _has_options(balancing) and is_whole and is_current and cluster.is_settled()
+    return _has_racks(balancing) and is_whole and is_current and cluster.is_settled()
 
 
 class Balancing(Subject):
@@ -74,7 +72,7 @@ class Balancing(Subject):
             for partition in own:
                 self._kafka.reassign(*partition.place, sorted(partition.replicas, key=lambda replica: replica != node))
 
-    @action(0.6, node=list_brokers, exclude=tuple(_EXCLUSIONS), when=_has_options)
+    @action(0.6, node=list_brokers, exclude=tuple(_EXCLUSIONS), when=_has_racks)
     def request_in_git(self, node, exclude):
         """It meets whatever comes next. In the end, the cluster has to be settled."""
         self.overload(node)
@@ -83,7 +81,7 @@ class Balancing(Subject):
         if self.simulation.annotate(CLUSTER, {"sluice.dev/rebalance": value}) is None:
             self._check_refusal()
 
-    @action(0.4, by=("bytes", "traffic"), when=_has_options)
+    @action(0.4, by=("bytes", "traffic"), when=_has_racks)
     def preview_at_any_time(self, by):
         self.run_command("--by", by, "--dry-run")
         if "sluice.dev/rebalance-preview" in self.simulation.get(CLUSTER)["metadata"].get("annotations", {}):

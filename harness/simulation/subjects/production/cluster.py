@@ -1,6 +1,5 @@
 """The large cluster that the other subjects share. It lets time pass, and counts the operator's reconciliations."""
 
-import inspect
 import random
 from contextvars import Context
 from unittest.mock import patch
@@ -195,13 +194,15 @@ class ProductionCluster(Subject):
         return call
 
     def _build_reconciler(self, context, probing):
-        played = {"read": self.read_node, "shake": _shake_no_hands}
-        if "read_recovery" in inspect.signature(ClusterReconciler).parameters:
-            played["read_recovery"] = self.image.read_recovery
-        if "read_levels" in inspect.signature(ClusterReconciler).parameters:
-            played["read_levels"] = self.image.read_levels
         context.supervisors = self.image
-        reconciler = ClusterReconciler(context, probing, **played)
+        reconciler = ClusterReconciler(
+            context,
+            probing,
+            read=self.read_node,
+            shake=_shake_no_hands,
+            read_recovery=self.image.read_recovery,
+            read_levels=self.image.read_levels,
+        )
         reconcile, kafka = reconciler.reconcile, self.simulation.kafka
 
         async def count_reconciliation(keys):

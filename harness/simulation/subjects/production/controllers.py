@@ -1,7 +1,5 @@
 """The controllers' listeners, as far as the operator uses them to lift the cordon of a broker that is down."""
 
-from contextlib import nullcontext
-from importlib.util import find_spec
 from types import SimpleNamespace
 from unittest.mock import patch
 
@@ -9,8 +7,6 @@ from harness.simulation.kafka.errors import CODES
 from harness.simulation.simulation import OPERATOR_PRINCIPAL
 from sluice.kafka.broker_fencing import ControllerClient
 from sluice.kafka.errors import KafkaUnreachableError
-
-HAS_DRAINS = find_spec("sluice.api.node_requests") is not None
 
 
 def play_controllers(kafka, nodes):
@@ -34,6 +30,4 @@ def play_controllers(kafka, nodes):
                 return SimpleNamespace(responses=[SimpleNamespace(error_code=CODES["BROKER_ID_NOT_REGISTERED"])])
             return kafka.answer(request, 0, OPERATOR_PRINCIPAL, None)
 
-    if not HAS_DRAINS:
-        return nullcontext()
     return patch("sluice.engine.cluster.replicas.cordons.ControllerClient", PlayedController)

@@ -2,7 +2,6 @@
 
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER
-from harness.simulation.subjects.production.controllers import HAS_DRAINS
 from harness.simulation.subjects.production.outages import PATIENCE, list_brokers
 from harness.simulation.subjects.production.removed_ids import list_wanted_ids
 
@@ -14,17 +13,13 @@ _LOST_SECONDS = 900
 """After so long without a machine, a broker is no longer expected back in a moment."""
 
 
-def _may_drain(_drains, **_):
-    return HAS_DRAINS
-
-
 def _has_drains(drains, **_):
     return bool(drains.listed)
 
 
 def _may_remove(drains, **_):
     layout = drains.simulation.cluster.layout
-    return HAS_DRAINS and layout.count_brokers() > _REPLICAS and layout.brokers.replicas > 0
+    return layout.count_brokers() > _REPLICAS and layout.brokers.replicas > 0
 
 
 class BrokerDrains(Subject):
@@ -60,7 +55,7 @@ class BrokerDrains(Subject):
 
         self._kafka.after_change = note
 
-    @action(1.5, node=list_brokers, when=_may_drain)
+    @action(1.5, node=list_brokers)
     def drain_broker(self, node):
         self._annotate(self.listed | {node: self.listed.get(node, self._cluster.begun)})
 
@@ -69,7 +64,7 @@ class BrokerDrains(Subject):
         node = list(self.listed)[which]
         self._annotate({other: since for other, since in self.listed.items() if other != node})
 
-    @action(0.6, node=list_brokers, when=_may_drain)
+    @action(0.6, node=list_brokers)
     def undrain_stopped_broker(self, node):
         cluster, promise = self._cluster, "a broker can be undrained while it is down"
         self.drain_broker(node=node, then=0)
@@ -82,12 +77,12 @@ class BrokerDrains(Subject):
         if stays and self._is_up_to_date() and _CORDON in self._kafka.brokers[node].config:
             self.simulation.violate(promise, f"broker {node} has {self._kafka.brokers[node].config}")
 
-    @action(0.6, node=list_brokers, patience=PATIENCE, when=_may_drain)
+    @action(0.6, node=list_brokers, patience=PATIENCE)
     def drain_broker_during_roll(self, node, patience):
         self.drain_broker(node=node, then=0)
         self.simulation.episodes.drain_during_roll(node=node, patience=patience, then=0)
 
-    @action(0.5, node=list_brokers, when=_may_drain)
+    @action(0.5, node=list_brokers)
     def drain_lost_broker_during_roll(self, node):
         """The rolling restart waits for this broker. The act ends before Sluice would replace the broker anyway."""
         self.simulation.outages.lose_machine(node=node, time="3h", then=0)
@@ -95,7 +90,7 @@ class BrokerDrains(Subject):
         self.drain_broker(node=node, then=0)
         self._cluster.pass_time(2 * _LOST_SECONDS, jumps=(6, 400))
 
-    @action(0.5, node=list_brokers, when=_may_drain)
+    @action(0.5, node=list_brokers)
     def drain_and_change_mind(self, node):
         """The user takes a drain back at once if it is refused, as the message advises."""
         cluster = self._cluster
@@ -122,7 +117,7 @@ class BrokerDrains(Subject):
         if adds_again:
             changes.scale(by=1, then=0)
 
-    @action(1, when=lambda drains: HAS_DRAINS and drains._kafka.has_quorum() and len(drains._kafka.list_serving()) > 2)
+    @action(1, when=lambda drains: drains._kafka.has_quorum() and len(drains._kafka.list_serving()) > 2)
     def create_topic_beside_drains(self):
         """A client does so, and leaves the placement to Kafka."""
         kafka, nodes = self._kafka, self._read_nodes()
@@ -214,7 +209,7 @@ class BrokerDrains(Subject):
                     cluster.report("the drain of a lost broker doesn't wait for a rolling restart", message)
 
     def _check_cordons(self):
-        if not HAS_DRAINS or not self._is_up_to_date():
+        if not self._is_up_to_date():
             return
         kafka, report, nodes = self._kafka, self._cluster.report, self._read_nodes()
         serving = [broker for broker in kafka.list_serving() if broker.id in nodes]

@@ -3,22 +3,15 @@
 It also plays the nodes' log levels, which the operator reads from each node directly.
 """
 
-from contextlib import suppress
 from dataclasses import replace
 
 from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.production.pod_status import State
 from harness.simulation.subjects.users.credentials import read_secret
 from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.supervisors import StrayBatch, StrayEvidence, StrayFolder, SupervisorError
 from sluice.observability.http_pages import FetchError
-
-with suppress(ImportError):  # release 0.3.0 has none of these, and asks for nothing
-    from sluice.kafka.supervisors import StrayFolder, SupervisorError
-    from sluice.observability.node_metrics import LogRecovery
-
-StrayEvidence = None
-with suppress(ImportError):  # release 0.4.0 asks for no evidence
-    from sluice.kafka.supervisors import StrayBatch, StrayEvidence
+from sluice.observability.node_metrics import LogRecovery
 
 _HEADER_BYTES = 61
 _LOGS = 10_000
@@ -67,8 +60,6 @@ class PlayedImage:
         folder = StrayFolder(
             name=stray.name, topic=stray.topic, partition=stray.index, topic_id=stray.topic_id, size_bytes=stray.size
         )
-        if StrayEvidence is None:
-            return folder
         last = None
         if stray.batches:
             batch = stray.batches[-1]
@@ -76,7 +67,7 @@ class PlayedImage:
         deleted = stray.topic_id in self._simulation.kafka.deleted_topic_ids
         evidence = StrayEvidence(last, deleted)
         times = [batch.max_timestamp for batch in stray.batches]
-        if times and min(times) >= 0 and hasattr(evidence, "max_timestamp_ms"):  # release 0.5.0 asks for no time
+        if times and min(times) >= 0:
             evidence = replace(evidence, max_timestamp_ms=max(times))
         return replace(folder, evidence=evidence)
 

@@ -3,10 +3,7 @@
 from dataclasses import dataclass, field
 
 from harness.simulation.subjects.production.machines import ZONE_KEY, ZONES
-from sluice.api.node_pool import NodePool
 
-HAS_ZONES = "zones" in NodePool.model_fields
-_STARTUP_TIMEOUT = {"startupTimeoutSeconds": 6 * 3600} if "startup_timeout_seconds" in NodePool.model_fields else {}
 MOST_BROKERS = 12
 DISK_GIB = 100
 BROKEN_OPTION = "-XX:+NoSuchOption"
@@ -35,7 +32,7 @@ class Layout:
         [brokers] = chance.choices(list(_BROKERS), list(_BROKERS.values()))
         self.removed_ids = {}
         """By the name of the pool."""
-        self.uses_zones = chance.random() < 0.6 and HAS_ZONES
+        self.uses_zones = chance.random() < 0.6
         self.has_racks = chance.random() < 0.75
         if chance.random() < 0.65:
             self.groups = [Group("controllers", ("controller",), 3), Group("brokers", ("broker",), brokers)]
@@ -61,7 +58,7 @@ class Layout:
             "replicas": group.replicas,
             "storage": {"size": f"{group.gib}Gi", **limit, **group.storage},
             "resources": {"limits": {"memory": "8Gi"}},
-            **_STARTUP_TIMEOUT,
+            "startupTimeoutSeconds": 6 * 3600,
             **group.fields,
         }
         if "broker" not in group.roles:

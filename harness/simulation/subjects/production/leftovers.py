@@ -2,14 +2,12 @@
 
 import base64
 import re
-from importlib.util import find_spec
 
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.production.requests import read_audit, run_node_command
 from sluice.api.objects import Key
 
-_HAS_COMMAND = find_spec("sluice.api.stray_deletion") is not None
 _TOPIC = "orders"
 _LISTED = "an Erasure lists every disk that keeps records of its topic"
 
@@ -20,7 +18,7 @@ def _may_shrink(leftovers):
 
 
 def _may_delete(leftovers, **_):
-    return _HAS_COMMAND and bool(leftovers.list_strays())
+    return bool(leftovers.list_strays())
 
 
 class Leftovers(Subject):

@@ -4,7 +4,6 @@ from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.production.image import DELIVERY_SECONDS
 from harness.simulation.subjects.production.pod_status import State
-from sluice.api.cluster import MessagingClusterSpec
 
 LEVELS = (
     {"root": "WARN"},
@@ -14,7 +13,6 @@ LEVELS = (
     None,
 )
 """None leaves ``spec.logging`` out."""
-_HAS_LOGGING = "logging" in MessagingClusterSpec.model_fields
 
 
 def list_deviating_nodes(cluster, levels):
@@ -42,7 +40,7 @@ class LogLevels(Subject):
     def prepare(self):
         self._cluster.after_reconciliation.append(self._check_condition)
 
-    @action(1, levels=LEVELS, when=lambda *_, **__: _HAS_LOGGING)
+    @action(1, levels=LEVELS)
     def set_levels(self, levels):
         self._cluster.fields.pop("logging", None)
         if levels is not None:

@@ -6,9 +6,7 @@ from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.production.machines import ZONES
 from harness.simulation.subjects.production.outages import PATIENCE
-from sluice.api.node_pool import NodePool
 
-_HAS_REMOVED_IDS = "removed_ids" in NodePool.model_fields
 _POSITIONS = range(4)
 
 
@@ -19,7 +17,7 @@ def list_wanted_ids(pool, running):
 
 
 def _may_remove(subject, **_):
-    return _HAS_REMOVED_IDS and bool(subject.list_removable())
+    return bool(subject.list_removable())
 
 
 class RemovedIds(Subject):

@@ -7,7 +7,6 @@ and `BrokerDrains` checks the drains.
 import json
 from collections import Counter
 from dataclasses import dataclass
-from importlib.util import find_spec
 
 from harness.simulation import processes
 from harness.simulation.subject import Subject, action
@@ -15,7 +14,6 @@ from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.production.machines import ZONES
 from harness.simulation.subjects.production.outages import list_brokers
 
-HAS_COMMANDS = find_spec("sluice.cli.node") is not None
 RESTART, DRAIN = "sluice.dev/restart", "sluice.dev/drain"
 _AUDIT = "sluice-replay-audit"
 _USER = "nora"
@@ -24,10 +22,6 @@ _ONCE = "a requested restart happens once"
 
 def _list_nodes(requests):
     return requests.simulation.cluster.list_nodes()
-
-
-def _has_commands(_, **__):
-    return HAS_COMMANDS
 
 
 def run_node_command(simulation, verb, node, *flags, user=_USER, **options):
@@ -88,7 +82,7 @@ class NodeRequests(Subject):
 
     # Acts
 
-    @action(2.5, node=_list_nodes, waits=(False, False, True), death=(None, None, *range(1, 8)), when=_has_commands)
+    @action(2.5, node=_list_nodes, waits=(False, False, True), death=(None, None, *range(1, 8)))
     def restart(self, node, waits, death):
         before, running = set(self._restarts), self._cluster.nodes.processes
         process = running.get(node)
@@ -111,26 +105,26 @@ class NodeRequests(Subject):
         """As a GitOps tool does, if the first request was made in Git."""
         self.simulation.annotate(CLUSTER, {RESTART: next(iter(self._restarts))}, user="argo")
 
-    @action(0.8, node=_list_nodes, restarted=(1, 2), when=_has_commands)
+    @action(0.8, node=_list_nodes, restarted=(1, 2))
     def restart_during_roll(self, node, restarted):
         self.simulation.changes.change_static_setting(restarted=restarted, then=0)
         self.restart(node=node, waits=False, death=None, then=0)
         self._cluster.wait(time="3m", then=0)
 
-    @action(0.6, node=_list_nodes, zone=ZONES, when=_has_commands)
+    @action(0.6, node=_list_nodes, zone=ZONES)
     def restart_without_zone(self, node, zone):
         self.simulation.outages.lose_zone(zone=zone, time="20m", is_deleted=False, then=0)
         self.restart(node=node, waits=False, death=None, then=0)
         self._cluster.wait(time="15m", then=0)
 
-    @action(1, node=list_brokers, verb=("drain", "drain", "remove"), when=_has_commands)
+    @action(1, node=list_brokers, verb=("drain", "drain", "remove"))
     def drain(self, node, verb):
         spec = self.simulation.get(CLUSTER)["spec"]
         self.run(verb, node, "--no-wait", "--timeout=10s")
         if self.simulation.get(CLUSTER)["spec"] != spec:
             self.simulation.violate("no command changes the spec", f"node {verb} has")
 
-    @action(1, node=lambda requests: sorted(requests._drained), when=_has_commands)
+    @action(1, node=lambda requests: sorted(requests._drained))
     def undrain(self, node):
         self.run("undrain", node, "--no-wait")
 

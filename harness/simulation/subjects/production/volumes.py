@@ -12,7 +12,6 @@ from harness.simulation.subjects.production.outages import list_brokers
 from harness.simulation.subjects.production.pod_status import State
 from harness.simulation.subjects.production.removed_ids import list_wanted_ids
 from harness.simulation.subjects.production.volume_driver import CLAIM, Cloud, measure_capacity
-from sluice.api.node_pool import Storage
 from sluice.api.resources import parse_quantity
 
 GIB = 2**30
@@ -37,16 +36,12 @@ _AWAITED_SECONDS = 3000
 """For so long an absent broker is expected back. After an hour, the others take its replicas over."""
 
 
-def _has_fields(*_, **__):
-    return "grow_to" in Storage.model_fields
-
-
 def _may_add_broker(volumes, **_):
-    return _has_fields() and volumes.simulation.cluster.layout.count_brokers() < MOST_BROKERS
+    return volumes.simulation.cluster.layout.count_brokers() < MOST_BROKERS
 
 
 def _may_replace_pool(volumes, **_):
-    return _has_fields() and 0 < volumes.simulation.cluster.layout.brokers.replicas <= 4
+    return 0 < volumes.simulation.cluster.layout.brokers.replicas <= 4
 
 
 def _read_pool(claim):
@@ -85,17 +80,17 @@ class Volumes(Subject):
 
     # Git
 
-    @action(1, headroom=(*_HEADROOMS, None), when=_has_fields)
+    @action(1, headroom=(*_HEADROOMS, None))
     def set_limit(self, headroom):
         for group in self._cluster.layout.groups:
             group.headroom_gib = headroom
         self._apply()
 
-    @action(0.4, labels=_MARKS, annotations=_MARKS, when=_has_fields)
+    @action(0.4, labels=_MARKS, annotations=_MARKS)
     def mark_claims(self, labels, annotations):
         self._set_fields(labels=labels, annotations=annotations)
 
-    @action(0.4, name=("fast", "faster", None), is_old=(False, False, True), when=_has_fields)
+    @action(0.4, name=("fast", "faster", None), is_old=(False, False, True))
     def set_attributes(self, name, is_old):
         """An old Kubernetes is upgraded when the history ends."""
         self._server.claims.knows_attributes = not is_old
@@ -103,9 +98,7 @@ class Volumes(Subject):
 
     # Producers and the cloud
 
-    @action(
-        1.5, gib_per_hour=(8, 20, 60), hours=(2, 4), headroom=_HEADROOMS, cloud=("quick", *_CLOUDS), when=_has_fields
-    )
+    @action(1.5, gib_per_hour=(8, 20, 60), hours=(2, 4), headroom=_HEADROOMS, cloud=("quick", *_CLOUDS))
     def produce(self, gib_per_hour, hours, headroom, cloud):
         """A broker with all partitions of a topic gets so much. A broker whose disk is full stops."""
         self._driver.change_cloud(_CLOUDS[cloud])
@@ -117,7 +110,7 @@ class Volumes(Subject):
                     self.simulation.outages.fill_disk(node=node, time="2h", then=0)
             self._cluster.pass_time(_STEP_SECONDS, jumps=(200, _STEP_SECONDS))
 
-    @action(0.3, percent=(85, 93), when=_has_fields)
+    @action(0.3, percent=(85, 93))
     def fill_disks(self, percent):
         """A burst fills the fullest disk so far, in a cluster whose volumes may grow."""
         self.set_limit(headroom=_HEADROOMS[-1], then=0)
@@ -152,15 +145,15 @@ class Volumes(Subject):
         self.simulation.drains.drain_broker(node=node, then=0)
         cluster.wait(time="30s", then=0)
 
-    @action(0.4, cloud=tuple(_CLOUDS), when=_has_fields)
+    @action(0.4, cloud=tuple(_CLOUDS))
     def change_cloud(self, cloud):
         self._driver.change_cloud(_CLOUDS[cloud])
 
-    @action(0.3, when=_has_fields)
+    @action(0.3)
     def forbid_expansion(self):
         self._server.merge("StorageClass", None, STORAGE_CLASS, {"allowVolumeExpansion": False})
 
-    @action(0.3, when=_has_fields)
+    @action(0.3)
     def add_limit_range(self):
         """It allows half of a usual volume on top of the largest one, but not twice its size."""
         self._server.claims.largest = f"{max(map(measure_claim, self._list_claims())) // GIB + 70}Gi"
@@ -222,8 +215,6 @@ class Volumes(Subject):
 
     def _note_usage(self):
         has_limits = self._has_limits()
-        if not _has_fields():
-            return
         for node in self._kafka.brokers:
             used = self._kafka.count_used_bytes(node)
             if has_limits:

@@ -7,7 +7,7 @@ from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.archives.storage import ARCHIVE
 from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.standby.clients import TRANSACTIONAL_ID
-from harness.simulation.subjects.standby.promotions import HAS_OPEN_NOW, REASON, begin_episode, has_time
+from harness.simulation.subjects.standby.promotions import REASON, begin_episode, has_time
 from harness.simulation.subjects.standby.sites import CLICKS, CUSTOMERS, LEDGER, ORDERS
 
 _OPENS = "with openNow, a standby whose own Kafka cluster works always opens"
@@ -21,10 +21,6 @@ _INCOMPLETE = 3
 _SELDOM = (False, False, False, True)
 
 
-def _is_possible(emergencies, **_):
-    return HAS_OPEN_NOW and has_time(emergencies)
-
-
 class StandbyEmergencies(Subject):
     name = "emergencies"
     _due_since = None
@@ -35,7 +31,7 @@ class StandbyEmergencies(Subject):
 
     @action(
         3,
-        when=_is_possible,
+        when=has_time,
         always=True,
         lost=("region", "region", "bucket", "operator", None),
         pods=(None, "new pods", "new pods", "pods"),
@@ -102,7 +98,7 @@ class StandbyEmergencies(Subject):
         else:
             simulation.promotions.finish_without_archive()
 
-    @action(0.7, when=_is_possible, leftover=("another reason", "another standby", "switchover"))
+    @action(0.7, when=has_time, leftover=("another reason", "another standby", "switchover"))
     def leave_confirmation_in_git(self, leftover):
         """Without the bucket, only a confirmation that applies could open the standby."""
         simulation, promotions = self.simulation, self.simulation.promotions
@@ -123,7 +119,7 @@ class StandbyEmergencies(Subject):
         simulation.outages.note_repair()
         promotions.await_decision()
 
-    @action(0.7, when=_is_possible, restarts=(False, True))
+    @action(0.7, when=has_time, restarts=(False, True))
     def stall_tail(self, restarts=False):
         """Only a new pod could copy the record behind an open transaction. The user confirms nothing."""
         simulation, sites, promotions = self.simulation, self._sites, self.simulation.promotions

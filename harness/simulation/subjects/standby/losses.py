@@ -1,7 +1,7 @@
 """Accidents in which the primary loses records or committed offsets, but keeps its topics and their ids."""
 
 from harness.simulation.subject import Subject, action
-from harness.simulation.subjects.standby.promotions import HAS_OPEN_NOW, begin_episode, has_time
+from harness.simulation.subjects.standby.promotions import begin_episode, has_time
 from harness.simulation.subjects.standby.sites import CUSTOMERS, DAY, LEDGER, ORDERS
 
 _NAMES = (LEDGER, ORDERS, CUSTOMERS)
@@ -71,7 +71,7 @@ class PrimaryLosses(Subject):
             begin_episode(simulation)
         elif decision == "switchover":
             promotions.switch_over(then=0)
-        elif decision == "open now" and HAS_OPEN_NOW:
+        elif decision == "open now":
             simulation.emergencies.open_now(pods="new pods", then=0)
         else:
             promotions.fail_over(lost=None if decision == "failover" else "region", is_busy=False, then=0)

@@ -12,7 +12,6 @@ from harness.simulation.subjects.cluster import CLUSTER
 from harness.simulation.subjects.standby.comparison import ClusterComparison
 from harness.simulation.subjects.standby.guarantees import is_reported_possible
 from harness.simulation.subjects.standby.promotions import has_time
-from harness.simulation.subjects.standby.requests import HAS_LIST
 from harness.simulation.subjects.standby.sites import CUSTOMERS, DAY, KEEP_DAYS, LEDGER, LEDGER_TOPIC, ORDERS, PREFIX
 
 _MODES = ("Switchover", "Failover")
@@ -67,7 +66,7 @@ class PromotionObstacles(Subject):
         """If that blocks a failover, the user gives the topic up."""
         self.try_promotion(mode, self._take_partition_offline(name), give_up=name if mode == "Failover" else None)
 
-    @action(0.5, when=lambda obstacles, **_: HAS_LIST and has_time(obstacles), mode=_MODES, is_empty=(False, True))
+    @action(0.5, when=has_time, mode=_MODES, is_empty=(False, True))
     def leave_standby_unlisted(self, mode, is_empty):
         self.try_promotion(mode, self._list_others([] if is_empty else ["0123456789"]))
 

@@ -3,7 +3,6 @@
 import asyncio
 import re
 from contextlib import nullcontext, suppress
-from importlib.util import find_spec
 
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.archives.storage import ARCHIVE
@@ -22,8 +21,6 @@ from harness.simulation.subjects.standby.stranded import (
     reuse_copied_offsets,
 )
 
-HAS_OPEN_NOW = all(map(find_spec, ("sluice.plan.standby", "sluice.plan.standby.open_now")))
-"""The theme also runs on releases 0.4.0 and 0.5.0, which have neither openNow nor a time limit for a tail."""
 REASON = "INC-4711"
 _STEPS = range(8)
 """A step is an object that an operator adds to the agreement in the bucket, or a change of the primary's ACLs."""
@@ -237,7 +234,7 @@ class Promotions(Subject):
         if primary.kind == "unclosable":
             self._stop_clients()
             fields["clientsStopped"] = True
-        if twist == "openNow" and HAS_OPEN_NOW:  # it has no effect on a switchover
+        if twist == "openNow":  # it has no effect on a switchover
             fields["openNow"] = f"{standby.status['id']}/{REASON}"
         if twist == "approval":
             self.is_unapproved = True

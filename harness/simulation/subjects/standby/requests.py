@@ -7,10 +7,7 @@ from harness.simulation.subjects.standby.backups import remove_and_revert, resto
 from harness.simulation.subjects.standby.outages import SIDES
 from harness.simulation.subjects.standby.promotions import begin_episode, has_time
 from harness.simulation.subjects.standby.sites import CUSTOMERS
-from sluice.api.archive import ArchiveSpec
 
-HAS_LIST = "standbys" in ArchiveSpec.model_fields
-"""The theme also runs on release 0.4.0, which has no list of standbys, and no deadline for a switchover either."""
 _DEADLINE_SECONDS = 300
 _REACTION_SECONDS = 25
 
@@ -30,7 +27,7 @@ class StandbyRequests(Subject):
     def prepare(self):
         self._sites = self.simulation.sites
 
-    @action(2, when=lambda _, is_listed: HAS_LIST, is_listed=(True, True, False))
+    @action(2, is_listed=(True, True, False))
     def list_standby(self, is_listed):
         """The primary's Archive gets the id of its standby, or Git reverts that."""
         primary, standby = self._sites.list_both()
@@ -71,7 +68,7 @@ class StandbyRequests(Subject):
 
     @action(
         0.7,
-        when=lambda requests, **_: HAS_LIST and _can_close(requests),
+        when=_can_close,
         step=range(5),
         loses_bucket=(False, True),
     )

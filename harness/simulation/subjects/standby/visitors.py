@@ -8,7 +8,6 @@ from harness.simulation.subjects.standby.comparison import ClusterComparison
 from harness.simulation.subjects.standby.following import follow_advice
 from harness.simulation.subjects.standby.guarantees import POSSIBLE, is_reported_possible
 from harness.simulation.subjects.standby.promotions import begin_episode, has_time
-from harness.simulation.subjects.standby.requests import HAS_LIST
 
 _REACTION_SECONDS = 20
 _ARCHIVING_SECONDS = 25
@@ -84,7 +83,7 @@ class VisitingClusters(Subject):
             simulation.violate("a standby without restoreFrom opens as in a failover", f"{check}: {details}")
         self.end_episode(site)
 
-    @action(0.4, when=lambda visitors: HAS_LIST and has_time(visitors))
+    @action(0.4, when=has_time)
     def request_for_unlisted_standby(self):
         """The primary has chosen its standby, and somebody requests a switchover to another one."""
         begin_episode(self.simulation)
