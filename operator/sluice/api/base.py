@@ -47,10 +47,6 @@ class Model(BaseModel):
         """Serialize only the fields that differ from their defaults, since the API server adds new defaults itself."""
         return self.model_dump(mode="json", by_alias=True, exclude_defaults=True)
 
-    def said(self) -> dict[str, Any]:
-        """The released name of `dump_non_defaults`."""
-        return self.dump_non_defaults()
-
 
 def build_models(base: type[Model] = Model) -> None:
     """Build the validators of all imported models now, so that no request has to wait for one."""
@@ -75,9 +71,6 @@ def share_field_sets(part: object) -> None:
         object.__setattr__(part, "__pydantic_fields_set__", _FIELD_SETS.setdefault(frozenset(given), given))
         for name in given:
             share_field_sets(getattr(part, name))
-
-
-slim = share_field_sets  # its released name
 
 
 def problems(error: ValidationError, *, within: str = "spec") -> list[str]:
@@ -159,9 +152,6 @@ def pattern_message(message: str) -> JsonDict:
     return {PATTERN_MESSAGE: message}
 
 
-worded = pattern_message  # its released name
-
-
 UNWRITTEN: Final = "x-sluice-unwritten"
 """Keyword of a field whose default stays out of the CRD; `crd.py` resolves it."""
 
@@ -173,9 +163,6 @@ def omit_default() -> JsonDict:
     a failed one, would refuse these objects for their unknown fields.
     """
     return {UNWRITTEN: True}
-
-
-unwritten = omit_default  # its released name
 
 
 FreeForm = Annotated[dict[str, Any], Field(json_schema_extra={"x-kubernetes-preserve-unknown-fields": True})]

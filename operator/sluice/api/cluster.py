@@ -27,12 +27,9 @@ from sluice.api.failover import Failover
 from sluice.api.keys import ClusterKeys
 from sluice.api.kind import Kind, printer_column
 from sluice.api.kubernetes import NetworkPolicyPeer
-from sluice.api.kubernetes import Toleration as Toleration
-from sluice.api.kubernetes import TopologySpreadConstraint as TopologySpreadConstraint
 from sluice.api.listener import Listener
 from sluice.api.logging import Logging
 from sluice.api.maintenance import MaintenanceWindow
-from sluice.api.node_pool import Encryption as Encryption
 from sluice.api.node_pool import Jvm as Jvm
 from sluice.api.node_pool import NodePool as NodePool
 from sluice.api.node_pool import Storage as Storage
@@ -46,25 +43,6 @@ from sluice.api.schema import SchemaRegistry
 from sluice.api.tenant import Tenant
 from sluice.api.upgrade import Upgrade
 from sluice.versions import KAFKA_VERSIONS
-
-# isort: split
-# Earlier releases declared the status here, so programs may import its parts from this module.
-from sluice.api.base import ANNOTATE_COMMAND, Status  # noqa: F401
-from sluice.api.capabilities import CapabilityStatus  # noqa: F401
-from sluice.api.certificates import FirstExpiry, KeysStatus  # noqa: F401
-from sluice.api.choices import AuthenticationType  # noqa: F401
-from sluice.api.failover import SickLeader, SickLeaderStop, UncleanElectionRecord  # noqa: F401
-from sluice.api.maintenance import ROLL_ANNOTATION  # noqa: F401
-from sluice.api.node_audit import NodeAudit  # noqa: F401
-from sluice.api.node_requests import DRAIN_ANNOTATION, NodeDrain  # noqa: F401
-from sluice.api.node_restart import RESTART_ANNOTATION, RequestedRestart  # noqa: F401
-from sluice.api.open_listeners import OpenListenerStatus  # noqa: F401
-from sluice.api.placement import REBALANCE_ANNOTATION, Transfer  # noqa: F401
-from sluice.api.rebalance_request import RebalanceAdviceStatus  # noqa: F401
-from sluice.api.restore import RestoreStatus  # noqa: F401
-from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders, BrokerVolume  # noqa: F401
-from sluice.api.stray_deletion import DELETE_STRAY_ANNOTATION, StrayDeletion  # noqa: F401
-from sluice.api.upgrade import FINALIZE_ANNOTATION, FeatureChange, UpgradeStatus  # noqa: F401
 
 
 class Probe(Model):

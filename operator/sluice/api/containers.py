@@ -7,8 +7,7 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from sluice.api.base import FreeForm, cel, rules
-from sluice.api.base import list_map_keys as list_map_keys
+from sluice.api.base import FreeForm, cel, list_map_keys, rules
 from sluice.api.kubernetes import Passed, ResourceRequirements
 
 OWN_PREFIX: Final = "sluice-"
@@ -43,9 +42,6 @@ MAX_VARIABLES: Final = 100
 MAX_VOLUMES: Final = 30
 
 _PATH: Final = "(self.mountPath.endsWith('/') ? self.mountPath : self.mountPath + '/')"
-
-
-keyed = list_map_keys  # its released name
 
 
 class EnvVar(Passed):

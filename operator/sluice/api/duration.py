@@ -47,9 +47,6 @@ def normalize_duration(duration: str) -> str:
     return in_short(milliseconds(duration)) if re.fullmatch(DURATION, duration) else duration
 
 
-normal = normalize_duration  # its released name
-
-
 def count_days(months: int) -> int:
     """Convert months to days, rounded up."""
     return -(-months * 366 // 12)

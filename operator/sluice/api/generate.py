@@ -45,9 +45,6 @@ def generated_files() -> Mapping[Path, str]:
     return files
 
 
-generated = generated_files  # its released name
-
-
 def chart_template(body: dict[str, Any]) -> str:
     """A CRD as a template of the chart: upgraded with it, kept when it is uninstalled.
 
@@ -73,9 +70,6 @@ def find_stale_files(root: Path) -> list[Path]:
         if file.relative_to(root) not in files and not _is_handwritten_page(file)
     ]
     return sorted([*differing, *left_over])
-
-
-stale = find_stale_files  # its released name
 
 
 def write(root: Path) -> list[Path]:

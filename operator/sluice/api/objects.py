@@ -4,7 +4,7 @@ import datetime
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pydantic import ValidationError
 
@@ -84,11 +84,6 @@ OLDER_THAN_CRDS: Final = "this operator is older than the CRDs and doesn't know 
 
 class InvalidSpecError(Exception):
     """The stored spec can't be read; its text says which fields and why. Not retried until the object changes."""
-
-
-# Nothing here uses these names, but earlier releases exported them.
-SpecT = TypeVar("SpecT", bound=Model)
-StatusT = TypeVar("StatusT", bound=Status)
 
 
 @dataclass(frozen=True)

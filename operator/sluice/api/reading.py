@@ -8,7 +8,7 @@ field is a typo, or an instruction that must not be ignored.
 import copy
 import json
 from collections.abc import Mapping, Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from pydantic import ValidationError
 
@@ -17,9 +17,6 @@ from sluice.api.base import Model
 _UNKNOWN: Final = "extra_forbidden"
 _OWN: Final = "value_error"
 """Error type of the models' own validators. No CRD has all of their rules."""
-
-# Nothing here uses this name, but earlier releases exported it.
-ModelT = TypeVar("ModelT", bound=Model)
 
 
 def read[ModelT: Model](model: type[ModelT], part: Mapping[str, Any]) -> tuple[ModelT, tuple[str, ...]]:

@@ -39,9 +39,6 @@ def nested_record_texts(model: type[Model]) -> dict[str, frozenset[str]]:
     return by_field
 
 
-holders = nested_record_texts  # its released name
-
-
 def _find_marks(annotation: Any) -> Iterator[bool]:
     yield _MARK in getattr(annotation, "__metadata__", ())
     for part in get_args(annotation):

@@ -1,13 +1,12 @@
 """The kind ReplayJob with its status. The spec is in `sluice.api.replay_spec`."""
 
 from enum import StrEnum
-from typing import Final, TypeVar
+from typing import Final
 
 from pydantic import Field
 
 from sluice.api.base import Model, Status, Timestamp
 from sluice.api.kind import Kind, printer_column
-from sluice.api.pods import PodTemplate as PodTemplate
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.replay_estimate import ReplayEstimate
 from sluice.api.replay_phase import ENDED as ENDED
@@ -18,23 +17,6 @@ from sluice.api.replay_rewind import RewindStatus
 from sluice.api.replay_spec import Mode as Mode
 from sluice.api.replay_spec import Ordering as Ordering
 from sluice.api.replay_spec import ReplayJobSpec as ReplayJobSpec
-from sluice.api.replay_validation import InvalidRecord as InvalidRecord
-
-# isort: split
-# Earlier releases declared the spec here, so programs may import its parts from this module.
-from sluice.api.base import ClusterReference, cel, rules  # noqa: F401
-from sluice.api.pods import WorkerPodTemplate  # noqa: F401
-from sluice.api.replay_pace import Pace  # noqa: F401
-from sluice.api.replay_redrive import Redrive  # noqa: F401
-from sluice.api.replay_rewind import Rewind  # noqa: F401
-from sluice.api.replay_selection import HeaderChanges, Provenance, Selection, SkipPresent  # noqa: F401
-from sluice.api.replay_source import Source, SourceArchive  # noqa: F401
-from sluice.api.replay_target import Target, TargetPartitioning  # noqa: F401
-from sluice.api.replay_validation import Validation  # noqa: F401
-from sluice.api.topic_names import TopicName  # noqa: F401
-
-# Nothing here uses this name, but earlier releases exported it.
-Part = TypeVar("Part", bound=Model)
 
 
 class Wanted(StrEnum):

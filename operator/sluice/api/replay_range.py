@@ -6,8 +6,7 @@ from typing import Annotated, Final
 from pydantic import AfterValidator, Field
 
 from sluice.api.base import Model, Timestamp, cel, omit_default, pattern_message, rules
-from sluice.api.duration import DURATION as DURATION
-from sluice.api.duration import UNITS, convert_to_days, is_duration_in_cel, length_in_cel
+from sluice.api.duration import DURATION, UNITS, convert_to_days, is_duration_in_cel, length_in_cel
 from sluice.api.group_snapshots import GroupSnapshotAt
 
 _ONE_BOUND: Final = (

@@ -6,7 +6,6 @@ from pydantic import Field, model_validator
 
 from sluice.api.base import Model, cel, pattern_message, rules
 from sluice.api.choices import OnExpired
-from sluice.api.objects import with_source_topic as with_source_topic  # released in this module
 from sluice.api.replay_positions import MOST_POSITIONS, DeadLetterPosition
 from sluice.api.replay_range import ORDERED, End, Range, Start
 from sluice.api.replay_target import MAX_TOPICS

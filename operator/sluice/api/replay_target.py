@@ -7,8 +7,7 @@ from pydantic import Field, model_validator
 
 from sluice.api.base import ClusterReference, Model, cel, pattern_message, rules
 from sluice.api.schema_id import SchemaId
-from sluice.api.topic_names import NOT_A_TOPIC_NAME, TOPIC_NAME
-from sluice.api.topic_names import RESERVED_TOPICS as RESERVED_TOPICS
+from sluice.api.topic_names import NOT_A_TOPIC_NAME, RESERVED_TOPICS, TOPIC_NAME
 
 _EXPLICIT_NEEDS: Final = (
     "target.partitioning Explicit needs either target.partition (one for all records) or target.partitions (one for "

@@ -7,7 +7,7 @@ from pydantic import Field
 
 from sluice.api.base import Model, cel, omit_default, pattern_message, rules
 from sluice.api.choices import Framing, SchemaFormat
-from sluice.api.schema_id import SchemaId as SchemaId
+from sluice.api.schema_id import SchemaId
 
 MAX_SCHEMA: Final = 100_000
 """Characters. It goes, escaped, into a record of the ledger and into a ConfigMap, which both take a megabyte."""

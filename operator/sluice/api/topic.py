@@ -29,9 +29,8 @@ from sluice.api.replay_policy import ReplayPolicy
 from sluice.api.retention import TRIMMING_KEYS, AppliedRetention, TopicRetention
 from sluice.api.retention_status import RetentionWatch, Shortening
 from sluice.api.schema import SchemaStatus, TopicSchema
-from sluice.api.topic_names import NOT_A_TOPIC_NAME as NOT_A_TOPIC_NAME
+from sluice.api.topic_names import NOT_A_TOPIC_NAME
 from sluice.api.topic_names import TOPIC_NAME as TOPIC_NAME
-from sluice.api.topic_names import TopicName as TopicName
 from sluice.api.topic_settings import normalize_settings
 from sluice.api.topic_verification import TopicVerification
 
