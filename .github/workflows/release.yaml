@@ -26,17 +26,9 @@ jobs:
       packages: write
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: ./.github/actions/prepare
         with:
-          python-version-file: .python-version
-      - uses: actions/setup-java@v4
-        with:
-          distribution: temurin
-          java-version: "17"
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: harness/local_kubernetes/embedded/helm/go.mod
-          cache: false
+          cache: "false"
       - run: hack/setup.sh
       - run: .venv/bin/python -m hack.release check "$GITHUB_REF_NAME"
       - run: .venv/bin/python -m hack.images
@@ -53,13 +45,9 @@ jobs:
       id-token: write # by which cosign signs
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: ./.github/actions/prepare
         with:
-          python-version-file: .python-version
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: harness/local_kubernetes/embedded/helm/go.mod
-          cache: false
+          cache: "false"
       - uses: sigstore/cosign-installer@v3
       - uses: anchore/sbom-action/download-syft@v0
         id: syft

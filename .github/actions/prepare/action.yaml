@@ -1,5 +1,9 @@
 name: prepare
 description: Install Python, Java, Maven, Node.js and Go, and restore the programs that an earlier run has built or downloaded.
+inputs:
+  cache:
+    description: Whether to restore programs and Go modules from earlier runs. A release builds everything itself.
+    default: "true"
 outputs:
   cache-hit:
     description: Whether the cache is the one for exactly these dependencies
@@ -30,9 +34,11 @@ runs:
     - uses: actions/setup-go@v5
       with:
         go-version-file: harness/local_kubernetes/embedded/pause/go.mod # the newest that one of them asks for
+        cache: ${{ inputs.cache }}
         cache-dependency-path: harness/local_kubernetes/embedded/*/go.sum
     - uses: actions/cache/restore@v4
       id: cache
+      if: inputs.cache == 'true'
       with:
         path: ~/.cache/sluice
         key: sluice-${{ runner.os }}-${{ hashFiles('harness/local_kubernetes/**/go.sum', 'broker_image/pom.xml', 'requirements.lock') }}
