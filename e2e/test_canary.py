@@ -10,16 +10,13 @@ from harness.canary.trial import Findings, Trial, create_cluster
 from harness.local_kubernetes.provider import choose
 from harness.scenarios.environment import Environment
 from harness.scenarios.kubectl import Kubectl
-from harness.scenarios.releases import THIRD, load_release
 
 pytestmark = pytest.mark.timeout(1200)  # a minute of samples, a whole soak and two restarts, on a slow computer
 
 
-def _roll_back(
-    case: Case, space: Kubectl, environment: Environment, folder: Path, image: str | None = None
-) -> Findings:
+def _roll_back(case: Case, space: Kubectl, environment: Environment, folder: Path) -> Findings:
     """Run a case, and check that only the canary was changed and that its clients recovered without a loss."""
-    findings = Trial(create_cluster(space, environment.node_address, image=image), folder).run(case.play)
+    findings = Trial(create_cluster(space, environment.node_address), folder).run(case.play)
     print(*findings.timeline, sep="\n")
     assert findings.problems == []
     assert findings.not_measured is None
@@ -38,14 +35,6 @@ def test_a_change_that_refuses_a_producer_is_rolled_back_at_the_canary(
     evidence = " ".join(findings.upgrades[0]["evidence"])
     assert "outside" in evidence.lower(), "the producer's listener"
     assert "orders-" in evidence, "the producer's topic"
-
-
-def test_a_refused_producer_is_noticed_on_the_broker_image_of_the_first_releases(
-    space: Kubectl, environment: Environment, tmp_path: Path
-) -> None:
-    findings = _roll_back(KEYED_PRODUCER, space, environment, tmp_path, load_release(THIRD).broker_image)
-    evidence = " ".join(findings.upgrades[0]["evidence"])
-    assert "outside" in evidence.lower(), "only the brokers' counters identify the listener"
 
 
 def test_a_canary_that_rejects_its_followers_is_rolled_back_without_losing_a_record(

@@ -156,19 +156,7 @@ SUITES: Final = (
                 *_scenarios("test_upgrade.py"),
             ),
             "canary": _scenarios("test_canary.py"),
-            "old-brokers": _scenarios(
-                "test_canary.py::test_a_refused_producer_is_noticed_on_the_broker_image_of_the_first_releases"
-            ),
-            # One fixture builds the images of the first three releases.
-            "releases": _scenarios("test_releases.py"),
-            "standby": _scenarios(
-                "test_releases.py::test_a_standby_of_release_0_4_survives_an_upgrade_and_can_be_promoted"
-            ),
-            "rollback": _scenarios(
-                "test_releases.py::test_snapshot_logins_hold_deletion_window_and_erasure_survive_a_rollback",
-                "test_releases.py::test_the_archive_and_a_running_restore_survive_a_rollback",
-            ),
-            "standby-rollback": _scenarios("test_releases.py::test_a_standby_survives_a_rollback_and_can_be_promoted"),
+            "operator": _scenarios("test_releases.py"),
         },
     ),
     _in_parts(
@@ -278,7 +266,6 @@ SKIPS: Final = {
         "tests/unit/engine/restore/test_after_early_full_copies.py",
         "tests/unit/releases/",
         "tests/unit/worker/archiver/test_early_full_copies.py",
-        "e2e/test_canary.py::test_a_refused_producer_is_noticed_on_the_broker_image_of_the_first_releases",
         "e2e/test_releases.py",
     ),
     "on another Kubernetes than the embedded one": _scenarios(

@@ -43,11 +43,9 @@ class SluiceFailedError(Exception):
     """Sluice didn't do what the case requires. Any other exception means that the case wasn't measured."""
 
 
-def create_cluster(space: Kubectl, host: str, listeners: Sequence[str] = (), image: str | None = None) -> KafkaCluster:
+def create_cluster(space: Kubectl, host: str, listeners: Sequence[str] = ()) -> KafkaCluster:
     """Create three small nodes and their Users. ``listeners`` are the names of further NodePort listeners."""
     body = objects.cluster(NAME, host=host, nodes=3, config=_CONFIG, upgrade=UPGRADE)
-    if image is not None:
-        body["spec"]["image"] = image
     for port, name in enumerate(listeners, start=9100):
         body["spec"]["listeners"].append({"name": name, "port": port, "type": "NodePort", "advertisedHost": host})
     reference = {"name": NAME}

@@ -200,10 +200,6 @@ class Environment:
                 stdin=yaml.safe_dump(chosen),
             )
 
-    def roll_back(self) -> None:
-        """Go back to the release of the operator before, and wait until it is ready."""
-        self._helm("rollback", RELEASE, "--wait", "--timeout=180s")
-
     def uninstall(self) -> None:
         """Uninstall the operator and wait until its pods are gone; it is fine if there is none."""
         self._helm("uninstall", RELEASE, "--ignore-not-found", "--wait", "--timeout=120s")

@@ -31,18 +31,8 @@ SIXTH: Final = "951df9849"
 RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH)
 PREVIOUS: Final = RELEASES[-1]
 """The only release from which a running installation can be upgraded."""
-_REPORTED: Final = "0.1.0"
-"""The version that the first three releases report."""
-_VERSIONS: Final = {
-    FIRST: f"{_REPORTED}-{FIRST}",
-    SECOND: f"{_REPORTED}-{SECOND}",
-    THIRD: _REPORTED,
-    FOURTH: "0.4.0",
-    FIFTH: "0.5.0",
-    SIXTH: "0.6.0",
-}
-"""The version with which each release's images are built."""
-_VERSION: Final = "operator/sluice/__init__.py"
+VERSIONS: Final = {FIRST: "0.1.0", SECOND: "0.1.0", THIRD: "0.1.0", FOURTH: "0.4.0", FIFTH: "0.5.0", SIXTH: "0.6.0"}
+"""The version that each release reports, and has in the tags of its images."""
 _CHART: Final = "helm/sluice"
 _IMAGES: Final = "build/images"
 _CODECS: Final = {
@@ -77,12 +67,6 @@ class Release:
         """The files of the images."""
         return [self.folder / image["archive"] for image in self._list_images()]
 
-    @property
-    def broker_image(self) -> str:
-        """The name of the brokers' image."""
-        [name] = [image["name"] for image in self._list_images() if "/broker:" in image["name"]]
-        return name
-
     def _list_images(self) -> list[dict[str, str]]:
         return list(json.loads((self.folder / _IMAGES / "images.json").read_text()))
 
@@ -95,7 +79,7 @@ def is_known(commit: str) -> bool:
 
 def release(commit: str) -> Release:
     """The release of a commit. Building it takes minutes, and a release never changes, so it is kept in the cache."""
-    version = _VERSIONS[commit]
+    version = VERSIONS[commit]
     folder = cached_folder(f"release-{commit}", version, partial(_build, commit))
     return Release(folder, version)
 
@@ -110,18 +94,11 @@ def load_release(commit: str) -> Release:
 
 
 def _build(commit: str, target: Path) -> None:
-    """Build a release's images with its own tools, and put them into ``target`` with its chart.
-
-    The first three releases' charts name the same tag for the brokers, so the third one's image serves all three.
-    """
+    """Build a release's images with its own tools, and put them into ``target`` with its chart."""
     folder = ROOT / "build" / "releases" / commit
     shutil.rmtree(folder, ignore_errors=True)
     unpack_release(commit, folder)
-    # Operators tell releases apart by their versions, and images have them in their names.
-    sources = folder / _VERSION
-    sources.write_text(sources.read_text().replace(f'"{_REPORTED}"', f'"{_VERSIONS[commit]}"'))
-    images = ("operator",) if commit in (FIRST, SECOND) else ("operator", "broker:default")
-    run([sys.executable, "-m", "hack.images", *images], folder=folder, timeout=1800)
+    run([sys.executable, "-m", "hack.images", "operator", "broker:default"], folder=folder, timeout=1800)
     for part in (_CHART, _IMAGES):
         (target / part).parent.mkdir()
         shutil.move(folder / part, target / part)

@@ -1,8 +1,6 @@
 """Login, startup and cleanup: all parts of the operator are created and wired together here."""
 
 import asyncio
-import base64
-import json
 import logging
 import os
 import ssl
@@ -26,6 +24,7 @@ from sluice.engine.runtime.errors import NotLeaderError
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.kafka_clients import KafkaClients
 from sluice.engine.runtime.loop import ReconcileLoop
+from sluice.engine.runtime.old_pod_detection import await_upgraded_pods
 from sluice.engine.runtime.outdated_crd_detection import await_crds
 from sluice.engine.runtime.reconciler import Context, Reconciler
 from sluice.engine.runtime.resync import Resync
@@ -48,6 +47,7 @@ from sluice.observability.events import Events
 from sluice.observability.health import HealthServer
 from sluice.observability.metrics import Metrics, ProbeMetrics
 from sluice.tls_trust import accept_older_certificates
+from sluice.token_claims import read_claims
 
 _LOG = logging.getLogger(__name__)
 _LAST_EVENTS_SECONDS: Final = 10.0
@@ -144,6 +144,7 @@ class Operator:
         self.workers.set_reconcilers(self.context, self.reconcilers())
         await self.health.start()
         await await_crds(self.own)
+        await await_upgraded_pods(self.own, self.settings.watch_namespaces)
         await self.certificate.ensure()
         path = str(self.certificate.path)
         self.admission = ReviewServer(memo, port=self.settings.webhook_port, certfile=path, pkeyfile=path)
@@ -291,11 +292,11 @@ def token_renewal_time(token: str, now: datetime) -> datetime | None:
 
     None if the token never expires, or that time has passed: kopf then reads the file when the token is refused.
     """
+    claims = read_claims(token)
     try:
-        claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
         issued = claims["iat"]
         stale = claims.get("kubernetes.io", {}).get("warnafter") or claims["exp"]
-    except LookupError, ValueError:
+    except KeyError:
         return None
     due = datetime.fromtimestamp(issued + _USED_SHARE * (stale - issued), UTC)
     return due if due > now else None

@@ -5,7 +5,6 @@ So tokens are fetched ahead.
 """
 
 import asyncio
-import base64
 import json
 import logging
 import re
@@ -19,6 +18,7 @@ from typing import Any, Final, Protocol
 from kafka.net.sasl.oauth import AbstractTokenProvider
 
 from sluice.kafka.errors import KafkaUnreachableError
+from sluice.token_claims import read_claims
 
 log = logging.getLogger(__name__)
 
@@ -67,12 +67,7 @@ class Token:
     @property
     def claims(self) -> Mapping[str, Any]:
         """The claims of a JWT, which aren't verified; none for another kind of token."""
-        try:
-            _, payload, _ = self.value.split(".")
-            claims = json.loads(base64.urlsafe_b64decode(payload + "=="))
-        except ValueError, RecursionError:
-            return {}
-        return claims if isinstance(claims, dict) else {}
+        return read_claims(self.value)
 
     @property
     def expired(self) -> bool:

@@ -35,7 +35,7 @@ def has_unreleased_entries_in_a_release(changelog: str, version: str) -> bool:
     """Whether a section has no date, although the changelog or a recorded commit shows that the version is out."""
     headings = re.findall(r"^## (.*)", changelog, re.MULTILINE)
     dated = [heading for heading in headings if re.fullmatch(r"\S+ - \d{4}-\d\d-\d\d", heading)]
-    released = {heading.split()[0] for heading in dated} | set(releases._VERSIONS.values())
+    released = {heading.split()[0] for heading in dated} | set(releases.VERSIONS.values())
     return dated != headings and version in released
 
 
