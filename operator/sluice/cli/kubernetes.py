@@ -4,6 +4,7 @@ import asyncio
 import os
 import re
 import secrets
+import shlex
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager, suppress
@@ -18,9 +19,10 @@ from kubernetes.aio.config.kube_config import list_kube_config_contexts
 from sluice.api.base import API_VERSION, CLI_FIELD_MANAGER
 from sluice.api.objects import KINDS, InvalidSpecError, Key, Resource, clusters_of, parse
 from sluice.cli.replay.flag_names import add_flag_names
-from sluice.cli.usage_errors_and_suggestions import fail
+from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError, ForbiddenError, KubeError, NotFoundError
+from sluice.kube.oidc_login import ExpiredLoginError
 
 _SERVER_PREFIXES: Final = re.compile(r'admission webhook "[^"]*" denied the request: |Invalid value: "object": ')
 """Prefixes that the API server adds to Sluice's messages."""
@@ -30,10 +32,13 @@ _NAMESPACE: Final = re.compile(r"/namespaces/([^/]+)/replayjobs")
 
 
 @contextmanager
-def _explain_kubeconfig_errors() -> Iterator[None]:
+def _explain_kubeconfig_errors(context: str | None) -> Iterator[None]:
     """End the command with a message if the kubeconfig is missing or unusable."""
     try:
         yield
+    except ExpiredLoginError as error:
+        renewal = shlex.join(["kubectl", "auth", "whoami", *list_place_flags(None, context)])
+        fail(f"can't connect to Kubernetes: {error}. To get a new token, run {renewal}, and then try again")
     except (ConfigException, yaml.YAMLError, OSError) as error:
         fail(f"can't connect to Kubernetes: {error} (does kubectl work with this KUBECONFIG?)")
 
@@ -50,7 +55,7 @@ def current_namespace(context: str | None) -> str:
     Raises:
         typer.Exit: there is no kubeconfig, or it can't be used.
     """
-    with _explain_kubeconfig_errors():
+    with _explain_kubeconfig_errors(context):
         contexts, current = list_kube_config_contexts(_kubeconfig())
     chosen = next((c for c in contexts if c["name"] == context), current) if context else current
     return str(chosen["context"].get("namespace") or "default")
@@ -63,7 +68,7 @@ async def open_kubernetes(context: str | None) -> AsyncIterator[Kube]:
     Raises:
         typer.Exit: there is no kubeconfig, or the API server refuses or doesn't answer.
     """
-    with _explain_kubeconfig_errors():
+    with _explain_kubeconfig_errors(context):
         kube = await Kube.connect(
             kubeconfig=_kubeconfig(), context=context, field_manager=CLI_FIELD_MANAGER, is_paced=False
         )

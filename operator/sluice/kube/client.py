@@ -5,6 +5,7 @@ It uses only the configuration and HTTP layer of ``kubernetes.aio``, and builds 
 
 import asyncio
 import os
+import time
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import Any, Final, NamedTuple
@@ -23,6 +24,7 @@ from sluice.api.objects import KINDS
 from sluice.kube.compare import needs_apply
 from sluice.kube.connections import KubeConnections, impersonation_headers
 from sluice.kube.errors import AlreadyExistsError, NotFoundError, UnavailableError, classify_api_error
+from sluice.kube.oidc_login import find_valid_token
 from sluice.proxies import describe_proxy_error, proxy_for
 
 Query = Mapping[str, str] | Sequence[tuple[str, str]]
@@ -95,7 +97,12 @@ def _read_kubeconfig(paths: str | None, context: str | None) -> tuple[KubeConfig
     loader = KubeConfigLoader(merged, active_context=context, config_base_path=None)
     name = loader.current_context["context"].get("user")
     entry = merged["users"].get_with_name(name, safe=True) if name else None
-    return loader, {} if entry is None else entry["user"].value
+    user = {} if entry is None else entry["user"].value
+    if loader.provider == "oidc":
+        # The loader shares these settings, and takes the token for a plain one, which it never refreshes.
+        user["token"] = find_valid_token(user.pop("auth-provider"), time.time())
+        loader.provider = None
+    return loader, user
 
 
 def _no_fence() -> None:
