@@ -1,5 +1,6 @@
-"""The cache keeps what is in use, and forgets the rest."""
+"""The cache keeps recent results, and forgets the rest."""
 
+import weakref
 from types import SimpleNamespace
 
 import pytest
@@ -16,12 +17,23 @@ def clock(monkeypatch):
     return clock
 
 
-def test_a_result_stays_while_it_is_used_and_goes_ten_minutes_after_its_last_use(clock):
+def test_a_result_is_kept_for_ten_minutes(clock):
     make = function_result_cache.cache_recent(10)(lambda name: [name])
-    present, previous = make("present"), make("former")
-    for clock.now in range(0, 1000, 60):
-        assert make("present") is present
-    assert make("former") is not previous
+    first = make("present")
+    clock.now = 599
+
+    assert make("present") is first
+
+
+def test_a_result_that_went_out_of_use_is_released_although_the_cache_has_room(clock):
+    make = function_result_cache.cache_recent(10)(lambda name: {name})
+    make("present")
+    previous = weakref.ref(make("previous"))
+    clock.now = 601
+
+    make("present")
+
+    assert previous() is None
 
 
 def test_the_result_that_was_used_longest_ago_makes_room(clock):

@@ -3,10 +3,11 @@
 import asyncio
 import hashlib
 import logging
-from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Any, Final, Literal, Protocol
+
+from cachetools import FIFOCache, LRUCache
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Resource
@@ -45,8 +46,8 @@ class Events:
         self._kube = kube
         self._instance = instance
         self._monotonic = monotonic or (lambda: asyncio.get_running_loop().time())
-        self._sent: OrderedDict[tuple[str, str, str], float] = OrderedDict()
-        self._tokens: OrderedDict[tuple[str, str, str], tuple[float, float]] = OrderedDict()
+        self._sent: FIFOCache[tuple[str, str, str], float] = FIFOCache(_REMEMBERED)
+        self._tokens: LRUCache[tuple[str, str, str], tuple[float, float]] = LRUCache(_REMEMBERED)
         self._tasks: set[asyncio.Task[None]] = set()
         self._writing = asyncio.Semaphore(_WRITES_AT_ONCE)
 
@@ -71,11 +72,7 @@ class Events:
         burst = _BURST_OF_CLUSTER if resource.key.kind == "MessagingCluster" else _BURST
         if not self._take_token((resource.uid, type_, reason_text), burst, now):
             return False
-        # Remember when this Event was sent, and forget the oldest entries to limit the memory.
         self._sent[event_key] = now
-        self._sent.move_to_end(event_key)
-        while len(self._sent) > _REMEMBERED:
-            self._sent.popitem(last=False)
         body = self._body(resource, type_, reason_text, message, action)
         task = asyncio.get_running_loop().create_task(self._write(body))
         self._tasks.add(task)
@@ -101,9 +98,6 @@ class Events:
         tokens = min(float(burst), tokens + (now - since) / _REFILL)
         allowed = tokens >= 1.0
         self._tokens[series] = (tokens - 1.0 if allowed else tokens, now)
-        self._tokens.move_to_end(series)
-        while len(self._tokens) > _REMEMBERED:
-            self._tokens.popitem(last=False)
         return allowed
 
     def _body(self, resource: Resource[Any, Any], type_: str, reason: str, message: str, action: str) -> dict[str, Any]:

@@ -9,11 +9,9 @@ from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from functools import lru_cache
-from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.choices import Framing, SchemaFormat
-from sluice.function_result_cache import cache_recent
 from sluice.manifests.names import content_hash
 from sluice.schema.format_interface import CompiledSchema
 from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion, list_declared_versions, make_text
@@ -21,12 +19,6 @@ from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion, li
 if TYPE_CHECKING:
     from sluice.api.schema import TopicSchema
 
-_COMPILERS: Final = {
-    "Avro": ("avro", "AvroSchema"),
-    "JSONSchema": ("json_schema", "JsonSchema"),
-    "Protobuf": ("protobuf", "ProtobufSchema"),
-}
-"""The module and class of each format."""
 _CACHE_SIZE: Final = 1024
 
 _ROLE_KEYS: Final = ("schema", "sourceSchema", "targetSchema")
@@ -159,12 +151,11 @@ def _read_imports(fields: Mapping[str, Any]) -> dict[str, Any]:
     return {**fields, "imports": tuple((name, text) for name, text in fields.get("imports", ()))}
 
 
-@cache_recent(_CACHE_SIZE)
 def compile_schema(text: SchemaText) -> CompiledSchema:
     """Compile one version of a schema. Raises a ValueError that says what is invalid."""
-    module, name = _COMPILERS[text.format]
-    compiled: CompiledSchema = getattr(import_module(f"sluice.schema.{module}"), name)(text)
-    return compiled
+    from sluice.schema.compiled_schema_cache import compile_unless_cached  # late: it imports the cache's library
+
+    return compile_unless_cached(text)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

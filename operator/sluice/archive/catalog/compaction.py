@@ -1,8 +1,9 @@
 """The archived topics that Kafka has compacted, and the offsets at which a replay may therefore miss tombstones."""
 
-from collections import OrderedDict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
+
+from cachetools import LRUCache
 
 from sluice.archive.catalog.duplicate_copy_choice import MAX_OFFSET, PartitionCopies
 from sluice.archive.format.summaries import ArchivedTopic, ChunkRun
@@ -26,7 +27,7 @@ class CompactionHistory:
 
     def __init__(self, catalog: Catalog) -> None:
         self._catalog = catalog
-        self._facts: OrderedDict[int, _CommitFacts] = OrderedDict()
+        self._facts: LRUCache[int, _CommitFacts] = LRUCache(_KEPT_COMMITS)
         self._first_point = (0, 0)
         """A commit, and the next one with a restore point."""
 
@@ -80,12 +81,10 @@ class CompactionHistory:
         ]
 
     async def _read(self, number: int) -> _CommitFacts:
-        if (facts := self._facts.pop(number, None)) is None:
+        if (facts := self._facts.get(number)) is None:
             commit = await self._catalog.read_commit(number)
             facts = _CommitFacts(commit.time_ms, commit.point_commit, find_compacted_topics(commit))
-        self._facts[number] = facts
-        if len(self._facts) > _KEPT_COMMITS:
-            self._facts.popitem(last=False)
+            self._facts[number] = facts
         return facts
 
 

@@ -1,10 +1,11 @@
 """Reads ranges of commits through their summaries, with a cache of bounded size, and writes the summaries."""
 
 import asyncio
-from collections import OrderedDict
 from collections.abc import AsyncGenerator, Callable, Container, Iterable
 from contextlib import suppress
 from typing import Final
+
+from cachetools import LRUCache
 
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, NameTakenError
 from sluice.archive.format.chain import CommitChain, commit_name
@@ -42,10 +43,18 @@ class CommitTree:
 
     def __init__(self, chain: CommitChain) -> None:
         self._chain = chain
-        self._cache: OrderedDict[str, bytes] = OrderedDict()
-        self.cached_bytes, self.most_cached_bytes = 0, CACHE_BYTES
+        self._cache: LRUCache[str, bytes] = LRUCache(CACHE_BYTES, _weigh)
         self._summarized: set[CommitBlock] = set()
         """The blocks that `summarize` last found complete. A large cluster's summaries don't all fit in the cache."""
+
+    @property
+    def cached_bytes(self) -> int:
+        """The memory that the cache uses."""
+        return int(self._cache.currsize)
+
+    def limit_cache(self, most_bytes: int) -> None:
+        """Continue with an empty cache of this size."""
+        self._cache = LRUCache(most_bytes, _weigh)
 
     async def load(self, name: str) -> Document:
         """The contents of an object that must exist."""
@@ -196,10 +205,10 @@ class CommitTree:
         return self._remember(name, self._cache.get(name) or await self._chain.objects.require(name))
 
     def _remember(self, name: str, data: bytes) -> bytes:
-        if name not in self._cache:
+        if name not in self._cache and _weigh(data) <= self._cache.maxsize:  # the cache would raise for a larger object
             self._cache[name] = data
-            self.cached_bytes += len(data) + _ENTRY_BYTES
-        self._cache.move_to_end(name)
-        while self.cached_bytes > self.most_cached_bytes:
-            self.cached_bytes -= len(self._cache.popitem(last=False)[1]) + _ENTRY_BYTES
         return data
+
+
+def _weigh(data: bytes) -> int:
+    return len(data) + _ENTRY_BYTES

@@ -6,10 +6,11 @@ A listing is ordered by archive commit, and divided into pages.
 import asyncio
 import os
 from bisect import bisect_left, bisect_right
-from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Container, Sequence
 from typing import Final
 from weakref import WeakValueDictionary
+
+from cachetools import LRUCache
 
 from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.format.documents import IndexTable, decode_chunks, encode_chunks
@@ -58,7 +59,7 @@ class ListingReader:
 
     def __init__(self, load: Callable[[str], Awaitable[Document]]) -> None:
         self._load = load
-        self._kept: OrderedDict[str, Document] = OrderedDict()
+        self._kept: LRUCache[str, Document] = LRUCache(_KEPT_ROWS, _weigh)
         self._loading: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def apply(self, of_day: Sequence[ReplacedKey], commit: int, chunks: Sequence[Chunk]) -> Sequence[Chunk]:
@@ -112,14 +113,13 @@ class ListingReader:
         async with self._loading.setdefault(name, asyncio.Lock()):  # commits that are read side by side share a page
             if name not in self._kept:
                 self._kept[name] = await self._load(name)
-                while len(self._kept) > 2 and sum(map(_weigh, self._kept.values())) > _KEPT_ROWS:
-                    self._kept.popitem(last=False)
-            self._kept.move_to_end(name)
             return self._kept[name]
 
 
 def _weigh(document: Document) -> int:
-    return 50 + len(document.get("chunks", ())) + len(document.get("pages", ())) // 10
+    """The rows of an object, but at most half of the cache, so that an index and a page of any size fit together."""
+    rows = 50 + len(document.get("chunks", ())) + len(document.get("pages", ())) // 10
+    return min(rows, _KEPT_ROWS // 2)
 
 
 def _exchange(chunks: Sequence[Chunk], keys: Container[KeyId], listed: Sequence[Chunk]) -> list[Chunk] | None:

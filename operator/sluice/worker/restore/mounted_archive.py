@@ -93,7 +93,7 @@ class MountedArchive:
             raise ForeignBucketError(
                 f"{repository.store.url} contains archive {found}, but the restore was planned for archive {archive_id}"
             )
-        repository.catalog.tree.most_cached_bytes = _CACHE_BYTES
+        repository.catalog.tree.limit_cache(_CACHE_BYTES)
         self._repository = repository
         return repository
 

@@ -62,7 +62,7 @@ async def test_summaries_that_do_not_fit_in_the_cache_are_not_read_again(world, 
     for _ in range(64):
         await commit(world)
     catalog = (await open_bucket(world)).catalog
-    catalog.tree.most_cached_bytes = 0
+    catalog.tree.limit_cache(0)
     assert await catalog.summarize() == 1
     world.bucket().requests.clear()
     assert await catalog.summarize() == 0

@@ -8,9 +8,10 @@ same time, instead of first looking up the active one, which may be the node tha
 import asyncio
 import logging
 import ssl
-from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from typing import Any, Final
+
+from cachetools import FIFOCache
 
 from sluice.api.cluster import NodeStatus, Role
 from sluice.api.objects import Cluster, InvalidSpecError, Key
@@ -54,7 +55,7 @@ class BrokerFencer:
     def __init__(self, context: Context, address: Callable[[Cluster, NodeStatus], str] | None = None) -> None:
         self._context = context
         self._address = address or _address
-        self._known: OrderedDict[str, None] = OrderedDict()
+        self._known: FIFOCache[str, None] = FIFOCache(_REMEMBERED)
         self._tasks: set[asyncio.Task[None]] = set()
 
     def on_pod_event(self, pod: Mapping[str, Any]) -> None:
@@ -65,8 +66,6 @@ class BrokerFencer:
         if name is None or not isinstance(fencing, DeadNode):
             return
         self._known[fencing.container] = None
-        while len(self._known) > _REMEMBERED:
-            self._known.popitem(last=False)
         key = Key("MessagingCluster", metadata["namespace"], name)
         task = asyncio.get_running_loop().create_task(self._fence_and_report(key, metadata["name"], fencing))
         self._tasks.add(task)
