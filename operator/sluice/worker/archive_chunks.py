@@ -7,7 +7,6 @@ import asyncio
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from itertools import zip_longest
 from typing import Final
 
@@ -16,6 +15,7 @@ from sluice.archive.errors import ArchiveError, BucketUnreachableError, DamagedA
 from sluice.archive.format.packs import PackOpener, describe_chunk
 from sluice.archive.reading.replay_read_grants import ArchiveGrant
 from sluice.archive.store.interface import SignedReader, open_signed_reader
+from sluice.archive.store.retries import retry_request
 from sluice.archive.transfer_window import FIRST_READ_BYTES, TransferWindow
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.worker.errors import ArchiveOutageError, RangeLostError
@@ -42,11 +42,7 @@ class PackReader:
         if self._given is None and grant.ca_pem not in self._by_ca:
             self._by_ca[grant.ca_pem] = open_signed_reader(grant.ca_pem)
         reader = self._given or self._by_ca[grant.ca_pem]
-        for pause in _PAUSES:
-            with suppress(BucketUnreachableError):
-                return await reader.read(grant.urls[pack], at, size)
-            await asyncio.sleep(pause)
-        return await reader.read(grant.urls[pack], at, size)
+        return await retry_request(lambda: reader.read(grant.urls[pack], at, size), BucketUnreachableError, _PAUSES)
 
     async def close(self) -> None:
         """Close the connections."""

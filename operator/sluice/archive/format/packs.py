@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from sluice.archive.errors import BucketUnreachableError, DamagedArchiveError
 from sluice.archive.keys.sealing import RESTORE_OBJECT, SALT_BYTES, TAG_BYTES, derive_key
+from sluice.archive.store.retries import retry_request
 from sluice.plan.archive.commits import Chunk, KeyId, Pack, PartitionId
 
 if TYPE_CHECKING:
@@ -22,7 +23,7 @@ PACK_BYTES: Final = 16 * 1024 * 1024
 
 With packs and fetches of twice the size, the writer is only about 4% faster, and needs about 300 MB of memory.
 """
-_ATTEMPTS: Final = 4
+_UPLOAD_PAUSES: Final = (0, 0, 0)
 _NONCE_BYTES: Final = 12
 """A chunk's nonce is its position in the pack."""
 _LABEL: Final = b"%b%d\n%d"
@@ -93,10 +94,7 @@ class PackBuilder:
 
     async def upload_with_retries(self, store: ObjectStore) -> list[Chunk]:
         """Like `upload`, for a Job. An attempt after a timeout gets more time, which a new pod wouldn't."""
-        for _ in range(_ATTEMPTS - 1):
-            with suppress(BucketUnreachableError):
-                return await self.upload(store)
-        return await self.upload(store)
+        return await retry_request(lambda: self.upload(store), BucketUnreachableError, _UPLOAD_PAUSES)
 
 
 class PackOpener:

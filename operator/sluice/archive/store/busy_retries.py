@@ -4,14 +4,12 @@ The libraries repeat every failed request a few times within a second. More atte
 of a wrong endpoint, so only a busy service gets the longer pauses.
 """
 
-import asyncio
-import random
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
 from functools import wraps
 from typing import Any, Final
 
 from sluice.archive.errors import BucketBusyError
+from sluice.archive.store.retries import retry_request
 
 BUSY_STATUSES: Final = (429, 503)
 PAUSES: Final = (1.0, 2.0, 4.0, 8.0)
@@ -24,10 +22,6 @@ def retry_while_busy[**Arguments, Result](
 
     @wraps(request)
     async def repeat(*arguments: Arguments.args, **options: Arguments.kwargs) -> Result:
-        for pause in PAUSES:
-            with suppress(BucketBusyError):
-                return await request(*arguments, **options)
-            await asyncio.sleep(pause * random.uniform(0.5, 1.5))  # noqa: S311 (only spreads retries)
-        return await request(*arguments, **options)
+        return await retry_request(lambda: request(*arguments, **options), BucketBusyError, PAUSES, spread=0.5)
 
     return repeat

@@ -1,11 +1,11 @@
 """The tasks of an Archive's maintenance Jobs, which read many records."""
 
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import suppress
 from typing import Any, Final
 
 from sluice.archive.errors import BucketRefusedError, DamagedArchiveError, ForeignBucketError, NameTakenError
 from sluice.archive.repository import ArchiveRepository
+from sluice.archive.store.retries import retry_request
 from sluice.archive.upkeep.reencryption import remove_erased_records, replace_leaked_keys
 from sluice.archive.upkeep.verify import ArchiveVerification, verify_archive
 from sluice.plan.archive.repairs import describe_repairs
@@ -13,7 +13,7 @@ from sluice.plan.text import format_bytes, format_count, join_some
 
 _LONGEST_FINDING: Final = 800
 _LONGEST_REPAIRS: Final = 1000
-_ATTEMPTS: Final = 5
+_AMENDMENT_PAUSES: Final = (0, 0, 0, 0)
 
 Progress = Callable[[int], None]
 """Takes the percentage that is done."""
@@ -43,10 +43,8 @@ async def _verify(repository: ArchiveRepository, arguments: Mapping[str, Any], p
 
 
 async def _record_damage(repository: ArchiveRepository, found: ArchiveVerification) -> None:
-    for _ in range(_ATTEMPTS - 1):
-        with suppress(NameTakenError):  # the operator has added an amendment at the same moment
-            return await repository.catalog.record_damage(found.damaged)
-    return await repository.catalog.record_damage(found.damaged)
+    # The name is taken if the operator has added an amendment at the same moment.
+    await retry_request(lambda: repository.catalog.record_damage(found.damaged), NameTakenError, _AMENDMENT_PAUSES)
 
 
 def describe_verification(found: ArchiveVerification) -> Mapping[str, Any]:

@@ -7,12 +7,14 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from sluice.archive.catalog.chunk_walk import ChunkWalk, DamagedOffsets
 from sluice.archive.errors import ArchiveKeyError, BucketUnreachableError, DamagedArchiveError
 from sluice.archive.format.packs import PackOpener
 from sluice.archive.repository import ArchiveRepository
+from sluice.archive.store.retries import retry_request
 from sluice.archive.transfer_window import FIRST_READ_BYTES, TransferWindow
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.commits import Chunk, KeyId, Pack
@@ -160,14 +162,9 @@ class ChunkReader:
         self._has_room.set()
 
     async def _load(self, wanted: _PackRange) -> None:
-        request = wanted.chunks, wanted.begin, wanted.end - wanted.begin
+        read = partial(self._repository.read_sealed, wanted.chunks, wanted.begin, wanted.end - wanted.begin)
         with suppress(DamagedArchiveError):  # `_open` reports it for each chunk
-            for pause in _PAUSES:
-                with suppress(BucketUnreachableError):
-                    wanted.sealed = await self._repository.read_sealed(*request)
-                    return
-                await asyncio.sleep(pause)
-            wanted.sealed = await self._repository.read_sealed(*request)
+            wanted.sealed = await retry_request(read, BucketUnreachableError, _PAUSES)
 
     async def _load_keys(self, keys: set[KeyId]) -> None:
         """Load those of these encryption keys that aren't known yet, month by month.
