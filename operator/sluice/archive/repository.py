@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property, partial
+from itertools import batched
 from typing import TYPE_CHECKING, Final
 
 from sluice.archive.catalog.missing_objects import MissingObjects
@@ -244,8 +245,8 @@ class ArchiveRepository:
 
         while ranges:  # again where a chunk's late records are erased, or outside the range
             chunks = list((await self.catalog.first_chunks(ranges, time_ms)).values())
-            for at in range(0, len(chunks), _READS_AT_ONCE):
-                await run_concurrently(*(look_into(*each) for each in chunks[at : at + _READS_AT_ONCE]))
+            for some in batched(chunks, _READS_AT_ONCE, strict=False):
+                await run_concurrently(*(look_into(*each) for each in some))
             ranges = {c.place: (c.end, ranges[c.place][1]) for c, _ in chunks if c.place not in found}
         return found
 

@@ -7,7 +7,7 @@ from collections import defaultdict, deque
 from collections.abc import AsyncGenerator, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from functools import partial
-from itertools import islice
+from itertools import batched, islice
 from typing import Final
 
 from sluice.browse.reading import PartitionSpan, ResolvedRange, read_records, resolve_range
@@ -35,8 +35,8 @@ async def last_records(
         return []
     reader = _LastRecordsReader(session, topic, count, within, warn)
     together = max(1, _RECORDS_AT_ONCE // max(1, count))
-    for first in range(0, len(within.spans), together):
-        await reader.read_backwards(within.spans[first : first + together])
+    for spans in batched(within.spans, together, strict=False):
+        await reader.read_backwards(spans)
     by_partition = defaultdict(list)
     for record in sorted(reader.list_latest(), key=lambda record: record.offset):
         by_partition[record.partition].append(record)
@@ -103,8 +103,8 @@ async def first_records(
     """
     kept: list[RawRecord] = []
     together = max(1, _RECORDS_AT_ONCE // count)
-    for first in range(0, len(within.spans), together):
-        unread = list(within.spans[first : first + together])
+    for spans in batched(within.spans, together, strict=False):
+        unread = list(spans)
         found: dict[int, list[RawRecord]] = {span.partition: [] for span in unread}
         width = count
         # Markers, aborted and compacted records have offsets too, so the window grows until it has enough.

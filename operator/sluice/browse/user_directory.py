@@ -4,6 +4,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from itertools import batched
 from typing import Final
 
 from sluice.api.base import API_VERSION
@@ -53,8 +54,8 @@ class UserDirectory:
                 self.obstacles[name] = f"{name} has no Secret that you may read"
 
         unread = [name for name in names if name not in self._credentials and name not in self.obstacles]
-        for start in range(0, len(unread), _SECRETS_AT_ONCE):
-            await asyncio.gather(*map(read, unread[start : start + _SECRETS_AT_ONCE]))
+        for some in batched(unread, _SECRETS_AT_ONCE, strict=False):
+            await asyncio.gather(*map(read, some))
         return [self._credentials[name] for name in names if name not in self.obstacles]
 
     async def combine(self, permission: KafkaPermission) -> UserCombination:

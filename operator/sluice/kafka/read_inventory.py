@@ -1,10 +1,10 @@
 """Reads everything in a Kafka cluster that Sluice's objects can declare, such as topics, quotas and groups."""
 
 from collections.abc import Awaitable, Mapping
+from itertools import batched
 from typing import Final
 
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import NO_ACLS, TOPIC_OR_GROUP_DENIED, KafkaRefusedError, ResultsByKey
 from sluice.kafka.principal_names import own_names
 from sluice.plan.importing.inventory import GroupFacts, Inventory, QuotaFacts, TopicFacts
@@ -52,7 +52,7 @@ async def _topics(
 ) -> dict[str, TopicFacts]:
     described = await admin.describe_topics()
     configs: dict[str, dict[str, ConfigValue]] = {}
-    for names in chunks(sorted(described), _TOPICS_AT_ONCE):
+    for names in batched(sorted(described), _TOPICS_AT_ONCE, strict=False):
         configs |= _note_refusals("topic", await admin.each_topic_config(dict.fromkeys(names)), unread)
     return {name: topic_facts(described[name], config, moving) for name, config in configs.items()}
 

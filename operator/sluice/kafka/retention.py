@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping
 from functools import reduce
+from itertools import batched
 from typing import Final
 
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.requests import chunks
 from sluice.plan.importing.inventory import Inventory
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.records.offset_at_time import is_dated
@@ -40,7 +40,7 @@ async def read_retention_inventory(admin: KafkaAdmin, own: OwnSettings) -> Inven
     brokers = await read_brokers(admin)
     described = {name: topic for name, topic in (await admin.describe_topics()).items() if not topic.internal}
     topics: dict[str, KeptTopic] = {}
-    for names in chunks(sorted(described), _TOPICS_AT_ONCE):
+    for names in batched(sorted(described), _TOPICS_AT_ONCE, strict=False):
         configs = await admin.describe_topic_configs(dict.fromkeys(names, LIFETIME_KEYS))
         oldest = await _oldest(admin, {name: described[name] for name in configs})
         for name, config in configs.items():

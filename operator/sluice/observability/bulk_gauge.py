@@ -7,6 +7,7 @@ import math
 from array import array
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
+from itertools import batched
 from typing import Final
 
 from prometheus_client import CollectorRegistry
@@ -81,10 +82,10 @@ class BulkGauge(Collector):
             return
         yield f"# HELP {self._name} {self._documentation}\n# TYPE {self._name} gauge\n".encode()
         owners = list(self._series.values())
-        for first in range(0, len(owners), _OWNERS_PER_PIECE):
+        for piece in batched(owners, _OWNERS_PER_PIECE, strict=False):
             lines: list[str] = []
             # An object's series share the label values `common`, and each has its own in `rest`. NaN means no series.
-            for common, rest, numbers in owners[first : first + _OWNERS_PER_PIECE]:
+            for common, rest, numbers in piece:
                 start = f"{self._name}{{{_common(self._labelnames[: len(common)], common)}"
                 ends = _ends(self._labelnames[len(common) :], tuple(rest), bool(common))
                 lines += [f"{start}{end}{n!r}\n" for end, n in zip(ends, numbers, strict=True) if not math.isnan(n)]

@@ -6,6 +6,7 @@ copy may receive these objects in any order. `plan.archive.incomplete_archives` 
 
 from collections.abc import Collection
 from contextlib import aclosing
+from itertools import batched
 from typing import Final, NamedTuple
 
 from sluice.archive.catalog.offsets_and_chunks import Catalog
@@ -117,8 +118,7 @@ class MissingObjects:
         return first - 1
 
     async def _find_first(self, numbers: range, allowed: Collection[str]) -> IncompleteCommit | None:
-        for at in range(0, len(numbers), _COMMITS_AT_ONCE):
-            some = numbers[at : at + _COMMITS_AT_ONCE]
+        for some in batched(numbers, _COMMITS_AT_ONCE, strict=False):
             for result in await run_concurrently(*(self.check_commit(number, allowed) for number in some)):
                 if result is not None:
                     return result

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import AsyncGenerator, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field, replace
+from itertools import batched
 from typing import TYPE_CHECKING, Final
 
 from sluice.archive.errors import ArchiveKeyError, BucketRefusedError, DamagedArchiveError
@@ -134,8 +135,7 @@ class _NeededReplacements:
         """
         listings = [replacement.listing for replacement in of_day]
         listed: dict[str, ListedChunks | None] = {}
-        for at in range(0, len(listings), _AT_ONCE):
-            batch = listings[at : at + _AT_ONCE]
+        for batch in batched(listings, _AT_ONCE, strict=False):
             await run_concurrently(*(_describe(self._repository, listing, listed) for listing in batch))
             yield
         if len(listed) < len(set(listings)):  # a verification reports the damage
@@ -348,8 +348,8 @@ async def _delete_listings(
             packs.update((await _read_page(repository, page))[1])
 
     pages = [name for name in replaced if "." in name]
-    for at in range(0, len(pages), _AT_ONCE):
-        await run_concurrently(*map(note_packs, pages[at:][:_AT_ONCE]))
+    for batch in batched(pages, _AT_ONCE, strict=False):
+        await run_concurrently(*map(note_packs, batch))
         yield
     for names in (packs, [name for name in (*expired, *replaced) if name.partition(".")[0] not in staying]):
         async for _ in _delete(repository, names):
@@ -393,7 +393,6 @@ def _list_replaced_packs(commit: ArchiveCommit, dropped: Mapping[KeyId, Replaced
 
 async def _delete(repository: ArchiveRepository, names: Iterable[str]) -> AsyncGenerator[None]:
     """Delete objects in batches. Locked ones stay: the daily expiry deletes and reports the packs of their day."""
-    ordered = sorted(names)
-    for at in range(0, len(ordered), _BATCH):
-        await repository.store.delete_all(ordered[at : at + _BATCH])
+    for batch in batched(sorted(names), _BATCH, strict=False):
+        await repository.store.delete_all(batch)
         yield

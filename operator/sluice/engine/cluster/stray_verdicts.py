@@ -6,10 +6,10 @@ batch.
 
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from datetime import datetime
+from itertools import batched
 from typing import Final, NamedTuple
 
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.requests import chunks
 from sluice.kafka.admin.samples import ANSWER_BYTES
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas.expired_stray_folders import EXPIRY_KEYS, has_folder_expired
@@ -81,7 +81,7 @@ async def _describe_topics(
     for folder in folders:
         if not folder.is_shortened:
             by_topic.setdefault(folder.topic, []).append(folder)
-    for names in chunks(sorted(by_topic), _TOPICS_AT_ONCE):
+    for names in batched(sorted(by_topic), _TOPICS_AT_ONCE, strict=False):
         answers = await admin.each_topic(names)
         yield [folder for name in names for folder in by_topic[name]], StrayTopics(answers.found, answers.errors.keys())
     if shortened := [folder for folder in folders if folder.is_shortened]:

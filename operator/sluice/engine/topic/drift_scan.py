@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 from collections.abc import AsyncIterator, Collection, Mapping
+from itertools import batched
 from typing import Any, Final
 
 from sluice.api.body import spec_of, status_of
@@ -13,7 +14,7 @@ from sluice.engine.runtime.queue import LARGEST_BATCH
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.leftover_data import read_leftover_data
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.requests import chunks
+from sluice.kafka.admin.requests import NAMES_PER_REQUEST
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.topic.leftover_data import LeftoverData
 from sluice.plan.topic.record_lifetime import CLASS_KEYS
@@ -90,7 +91,7 @@ class DriftScan:
         Parsing thousands at once would block the event loop.
         """
         keys = [key_of(body) for body in self._context.index.of_cluster(self._cluster, "Topic")]
-        for some in chunks([key for key in keys if key not in except_for], LARGEST_BATCH):
+        for some in batched([key for key in keys if key not in except_for], LARGEST_BATCH, strict=False):
             await asyncio.sleep(0)  # if all of them are being deleted, the caller waits for nothing
             topics = [get_readable(self._context, key) for key in some]
             yield [topic for topic in topics if topic is not None and not topic.deleting and not topic.paused]
@@ -130,7 +131,7 @@ class DriftScan:
         keys: dict[str, list[str]] = {}
         versions: list[str] = []
         bodies = self._context.index.of_cluster(self._cluster, "Topic")  # reading a thousand into types costs
-        for some in chunks(bodies):
+        for some in batched(bodies, NAMES_PER_REQUEST, strict=False):
             for body in some:
                 metadata = body["metadata"]
                 versions.append(f"{metadata['uid']} {metadata.get('generation')}")

@@ -6,6 +6,7 @@ import logging
 import os
 from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property
+from itertools import batched
 from typing import Any, Final
 from urllib.parse import unquote
 
@@ -20,7 +21,7 @@ from kafka.protocol.admin import (
 from kafka.protocol.admin.client_quotas import AlterClientQuotasRequest, DescribeClientQuotasRequest
 
 from sluice.concurrent_tasks import iterate_cooperatively
-from sluice.kafka.admin.requests import RequestChannel, chunks
+from sluice.kafka.admin.requests import NAMES_PER_REQUEST, RequestChannel
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError, check_error_code, code_name, error_of
 from sluice.kafka.request_batching import RequestBatcher
 from sluice.plan.kafka_types import AclBinding
@@ -232,7 +233,7 @@ class SecurityAdmin(RequestChannel):
         # Some versions list names as ZooKeeper has them: a%40b for a@b. Asked by name, all tell which user exists.
         encoded = {name for name in listed if unquote(name) != name}
         by_user = {name: passwords for name, passwords in listed.items() if name not in encoded}
-        for names in chunks(sorted(encoded | set(map(unquote, encoded)))):
+        for names in batched(sorted(encoded | set(map(unquote, encoded))), NAMES_PER_REQUEST, strict=False):
             by_user |= await self._describe_scram(names)
         return by_user
 

@@ -3,12 +3,13 @@
 import hashlib
 import io
 from collections.abc import Mapping, Sequence
+from itertools import batched
 from typing import Any, Final
 
 from kafka.protocol.admin import DescribeConfigsRequest, IncrementalAlterConfigsRequest
 from kafka.protocol.metadata import MetadataResponse
 
-from sluice.kafka.admin.requests import RequestChannel, batch_by_weight, chunks
+from sluice.kafka.admin.requests import NAMES_PER_REQUEST, RequestChannel, batch_by_weight
 from sluice.kafka.admin.topics import Results, describe_topics_request
 from sluice.kafka.errors import ResultsByKey, check_error_code, code_name, error_from_code, error_of
 from sluice.plan.kafka_types import ConfigValue
@@ -46,7 +47,7 @@ class ConfigAdmin(RequestChannel):
     ) -> ResultsByKey[str, dict[str, ConfigValue]]:
         """The named settings of each topic, or the topic's own error. ``node`` is the broker to ask; None for any."""
         answers: ResultsByKey[str, dict[str, ConfigValue]] = ResultsByKey()
-        for chunk in chunks(list(keys.items())):
+        for chunk in batched(list(keys.items()), NAMES_PER_REQUEST, strict=False):
             request = describe_configs_request([(TOPIC, name, wanted) for name, wanted in chunk])
             response = await self.read(request, "topic configurations", node=node)
             for result in response.results:
@@ -61,7 +62,7 @@ class ConfigAdmin(RequestChannel):
     async def topics_fingerprint(self, keys: Mapping[str, Sequence[str]]) -> bytes:
         """A hash of these topics' partition metadata and named settings, to detect changes cheaply."""
         digest = hashlib.sha256()
-        for chunk in chunks(list(keys.items())):
+        for chunk in batched(list(keys.items()), NAMES_PER_REQUEST, strict=False):
             request = describe_topics_request([name for name, _ in chunk])
             digest.update(_topics_of(await self.read_raw(request, "topics"), request.API_VERSION))
             wanted = [(TOPIC, name, keys_of) for name, keys_of in chunk if keys_of]
@@ -108,7 +109,7 @@ class ConfigAdmin(RequestChannel):
     async def each_group_config(self, keys: Mapping[str, Sequence[str]]) -> ResultsByKey[str, dict[str, ConfigValue]]:
         """Values of those named keys of each group that Kafka has, whether or not the group exists (Kafka 4.0)."""
         answers: ResultsByKey[str, dict[str, ConfigValue]] = ResultsByKey()
-        for chunk in chunks(list(keys.items())):
+        for chunk in batched(list(keys.items()), NAMES_PER_REQUEST, strict=False):
             request = describe_configs_request([(GROUP, name, wanted) for name, wanted in chunk])
             for result in (await self.read(request, "group configurations")).results:
                 name = result.resource_name

@@ -1,6 +1,7 @@
 """Sending requests to a cluster: connects lazily, retries, classifies errors and fences writes."""
 
 import asyncio
+import itertools
 import logging
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -107,12 +108,6 @@ class _Decoder:
 
     def decode(self, data: Any) -> RawResponse:
         return RawResponse(data.read())
-
-
-def chunks[T](items: Sequence[T], size: int = NAMES_PER_REQUEST) -> Iterator[Sequence[T]]:
-    """``items`` in pieces of at most ``size``."""
-    for start in range(0, len(items), size):
-        yield items[start : start + size]
 
 
 def batch_by_weight[T](items: Iterable[T], records: Callable[[T], int]) -> Iterator[list[T]]:
@@ -301,7 +296,7 @@ class RequestChannel:
             return dict.fromkeys(keys, refusal)
         errors: dict[str, KafkaError] = {}
         batched = await self.version_of(FindCoordinatorRequest) >= 4  # KIP-699
-        for chunk in chunks(keys, NAMES_PER_REQUEST if batched else 1):
+        for chunk in itertools.batched(keys, NAMES_PER_REQUEST if batched else 1, strict=False):
             for key, coordinator in await self._ask_for_coordinators(chunk, kind, batched=batched):
                 if coordinator.error_code:
                     what = f"coordinator of {key}"

@@ -3,6 +3,7 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import batched
 from typing import Any, Final
 
 from kafka.protocol.admin import (
@@ -17,7 +18,7 @@ from kafka.protocol.admin import (
 from kafka.protocol.metadata import MetadataRequest, MetadataResponse
 
 from sluice.kafka.admin.metadata_and_logdirs_decoding import METADATA_VERSIONS, decode_topics
-from sluice.kafka.admin.requests import RequestChannel, batch_by_weight, chunks
+from sluice.kafka.admin.requests import NAMES_PER_REQUEST, RequestChannel, batch_by_weight
 from sluice.kafka.errors import (
     KafkaError,
     KafkaRefusedError,
@@ -65,7 +66,7 @@ class TopicAdmin(RequestChannel):
         """Describe the named topics (None: all), each with its own error. Topics that don't exist are left out."""
         answers: ResultsByKey[str, TopicDescription] = ResultsByKey()
         partitions_since_pause = 0
-        for chunk in [None] if names is None else chunks(names):
+        for chunk in [None] if names is None else batched(names, NAMES_PER_REQUEST, strict=False):
             for error_code, topic in await self._read_topics(chunk):
                 error = code_name(error_code) if error_code else None
                 if error in ("UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID"):
@@ -163,7 +164,7 @@ class TopicAdmin(RequestChannel):
         names_by_id = {id_: name for name, id_ in ids.items()}
         topic_type = DeleteTopicsRequest.DeleteTopicState
         results: Results = {}
-        for chunk in chunks(list(topics)):
+        for chunk in batched(list(topics), NAMES_PER_REQUEST, strict=False):
             if supports_ids:
                 to_delete = [
                     topic_type(name=None, topic_id=kafka_uuid(ids[name])) if ids.get(name) else topic_type(name=name)
@@ -190,7 +191,7 @@ class TopicAdmin(RequestChannel):
         """
         topic_type = AlterPartitionReassignmentsRequest.ReassignableTopic
         results: dict[TopicPartition, KafkaError | None] = {}
-        for chunk in chunks(list(placements.items())):
+        for chunk in batched(list(placements.items()), NAMES_PER_REQUEST, strict=False):
             by_topic: dict[str, list[Any]] = defaultdict(list)
             for (topic, partition), replicas in chunk:
                 by_topic[topic].append(
@@ -235,7 +236,7 @@ class TopicAdmin(RequestChannel):
 
     async def _elect(self, election: int, partitions: Iterable[TopicPartition], what: str) -> None:
         item = ElectLeadersRequest.TopicPartitions
-        for chunk in chunks(list(partitions)):
+        for chunk in batched(list(partitions), NAMES_PER_REQUEST, strict=False):
             by_topic = partitions_by_topic(chunk)
             request = ElectLeadersRequest(
                 election_type=election,
@@ -270,7 +271,7 @@ class TopicAdmin(RequestChannel):
     async def describe_all_candidates(self, topics: Sequence[str]) -> dict[TopicPartition, LeaderCandidates]:
         """As `describe_candidates`, for all partitions of these topics. Topics that don't exist are left out."""
         found: dict[TopicPartition, LeaderCandidates] = {}
-        for chunk in chunks(sorted(topics)):
+        for chunk in batched(sorted(topics), NAMES_PER_REQUEST, strict=False):
             start: TopicPartition | None = TopicPartition(chunk[0], 0)
             while start is not None:
                 start = await self._read_candidates([name for name in chunk if name >= start.topic], start, found)

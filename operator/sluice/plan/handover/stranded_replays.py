@@ -3,6 +3,7 @@
 import hashlib
 import re
 from collections.abc import Iterable, Sequence
+from itertools import batched
 from typing import Any, Final
 
 from sluice.api.base import API_VERSION
@@ -32,9 +33,9 @@ def build_stranded_replays(
         by_topic.setdefault(each.topic, []).append(each)
     orderings = dict.fromkeys(by_topic, Ordering.ACCEPT_REORDERING) | dict.fromkeys(compacted, Ordering.SKIP_SUPERSEDED)
     return [
-        _build_replay(ranges[at : at + _MOST_OVERRIDES], promotion_id, source, target, orderings[topic])
+        _build_replay(some, promotion_id, source, target, orderings[topic])
         for topic, ranges in by_topic.items()
-        for at in range(0, len(ranges), _MOST_OVERRIDES)
+        for some in batched(ranges, _MOST_OVERRIDES, strict=False)
     ]
 
 

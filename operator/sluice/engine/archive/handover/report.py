@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
+from itertools import batched
 
 from sluice.api.objects import key_of
 from sluice.api.reasons import Reason
@@ -12,7 +13,7 @@ from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.topic_policies import approvals_for, find_sibling_clusters
 from sluice.journal import audit, ledger
 from sluice.kafka.admin.groups import OFFSETS_TOPIC
-from sluice.kafka.admin.requests import chunks
+from sluice.kafka.admin.requests import NAMES_PER_REQUEST
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.plan.archive.topic_defaults import DEFAULTED_SETTINGS, find_topic_defaults
 from sluice.plan.external_kafka.capabilities import explain_ignored_acls
@@ -115,7 +116,7 @@ async def explain_unclosable(scan: ArchiveScan) -> str:
 async def _read_defaults(scan: ArchiveScan) -> Mapping[str, str]:
     """Restore points have the defaults too, but a standby of release 0.4.0 reads them only here."""
     defaults: dict[str, str] = {}
-    for names in chunks(sorted(scan.selection.names.values())):
+    for names in batched(sorted(scan.selection.names.values()), NAMES_PER_REQUEST, strict=False):
         node = (await scan.admin.broker_ids())[0]  # always the same one, in case the brokers' defaults differ
         configs = await scan.admin.each_topic_config(dict.fromkeys(names, DEFAULTED_SETTINGS), node=node)
         defaults |= find_topic_defaults(configs.found.values())

@@ -6,14 +6,13 @@ from array import array
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from datetime import datetime, timedelta
-from itertools import chain
+from itertools import batched, chain
 from typing import Final
 
 from sluice.api.objects import Cluster
 from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.offsets import Topics
-from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.replicas.traffic_rates import SHORTEST_PERIOD, TrafficMeasurement
@@ -121,7 +120,7 @@ async def _read_offsets(
 
     reads: list[asyncio.Task[list[TopicPartition]]] = []
     try:
-        for batch in chunks(places, _PARTITIONS_A_BATCH):
+        for batch in batched(places, _PARTITIONS_A_BATCH, strict=False):
             if reads:
                 await asyncio.wait(reads[-1:], timeout=_BATCH_PAUSE_SECONDS)
             reads.append(asyncio.create_task(read_batch(batch)))
