@@ -389,4 +389,6 @@ def _explain_schema_error(error: ValidationError) -> str:
 
 
 def _pointer(path: Iterable[str | int]) -> str:
-    return "".join(f"/{str(part).replace('~', '~0').replace('/', '~1')}" for part in path)
+    import jsonpointer  # late: only a value that doesn't fit needs a pointer
+
+    return "".join(f"/{jsonpointer.escape(str(part))}" for part in path)

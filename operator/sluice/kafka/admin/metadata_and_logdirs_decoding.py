@@ -15,6 +15,7 @@ from itertools import repeat
 from operator import attrgetter
 from typing import Final
 
+from sluice.kafka.unsigned_varints import read_unsigned_varint
 from sluice.plan.kafka_types import LogDir, LogDirReplica, PartitionDescription, TopicDescription, format_kafka_id
 
 METADATA_VERSIONS: Final = range(10, 14)
@@ -207,11 +208,5 @@ class _AnswerReader:
             self.at += length
 
     def _varint(self) -> int:
-        value = shift = 0
-        while True:
-            byte = self.body[self.at]
-            self.at += 1
-            value |= (byte & ~_CONTINUED) << shift
-            if byte < _CONTINUED:
-                return value
-            shift += 7
+        value, self.at = read_unsigned_varint(self.body, self.at)
+        return value

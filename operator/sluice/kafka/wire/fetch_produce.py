@@ -9,6 +9,7 @@ from sluice.kafka.record_errors import DoubtError
 from sluice.kafka.records.batch import FRAME, FRAME_BYTES, HEADER_BYTES, AbortedTransaction
 from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd
 from sluice.kafka.records.zero_copy import Pipe, Pipes
+from sluice.kafka.unsigned_varints import read_unsigned_varint
 from sluice.kafka.wire.incoming import Steps
 from sluice.kafka.wire.socket_writer import Part
 
@@ -243,16 +244,12 @@ class FieldReader:
         return int.from_bytes(self.data[self.position - 2 : self.position], "big", signed=True)
 
     def uvarint(self) -> int:
-        value = shift = 0
-        while True:
-            byte = self.data[self.position]
+        value = self.data[self.position]
+        if value < 0x80:  # most have one byte, and this saves a call
             self.position += 1
-            value |= (byte & 0x7F) << shift
-            if byte < 0x80:
-                return value
-            shift += 7
-            if shift > 28:
-                raise ValueError("a length is too large")
+        else:
+            value, self.position = read_unsigned_varint(self.data, self.position)
+        return value
 
     def length(self) -> int:
         """Length of a compact array; null counts as empty."""

@@ -14,6 +14,7 @@ from enum import StrEnum
 from functools import partial
 from typing import Any, Final, NamedTuple, assert_never
 
+from jsonpointer import JsonPointer
 from pydantic import ValidationError
 
 from sluice.api.base import problems
@@ -86,7 +87,7 @@ def store_manifest(body: Body) -> tuple[Body, list[ManifestFinding]]:
     if isinstance(spec := body.get("spec"), dict):
         # `quote_settings` returns JSON patches, whose paths have the form /spec/FIELD/NAME.
         for change in list(quote_settings(spec)):
-            _, _, field, name = (step.replace("~1", "/").replace("~0", "~") for step in change["path"].split("/"))
+            _, field, name = JsonPointer(change["path"]).parts
             spec = {**spec, field: {**spec[field], name: change["value"]}}
         body = {**body, "spec": spec}
     stored, faults = apply_crd(body)

@@ -9,6 +9,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from jsonpointer import JsonPointer
+
 from sluice.api.body import spec_of, status_of
 from sluice.api.choices import AuthenticationType, Delivery
 from sluice.api.cluster import MessagingClusterSpec
@@ -230,7 +232,7 @@ def quote_settings(spec: object) -> Iterator[dict[str, str]]:
             continue
         for key, value in settings.items():
             if (text := _format_setting(value)) is not None:
-                path = f"/spec/{name}/{key.replace('~', '~0').replace('/', '~1')}"
+                path = JsonPointer.from_parts(["spec", name, key]).path
                 yield {"op": "replace", "path": path, "value": text}
 
 

@@ -102,16 +102,20 @@ def list_marked_parts(value: Any, pointer: str = "") -> Iterator[tuple[str, Name
     for key, item in children:
         if isinstance(item, dict | list | NamedBranch | ExactValue | ProtobufEnum):
             name = json.dumps(key) if isinstance(key, bool) else str(key)
-            step = name.replace("~", "~0").replace("/", "~1")
-            yield from list_marked_parts(item, f"{pointer}/{step}")
+            yield from list_marked_parts(item, _extend_pointer(pointer, name))
+
+
+def _extend_pointer(pointer: str, name: str) -> str:
+    import jsonpointer  # late: most commands that import this module need no pointers
+
+    return f"{pointer}/{jsonpointer.escape(name)}"
 
 
 def restore_types(data: Any, types: Mapping[str, str], *, is_json: bool, pointer: str = "") -> Any:
     """An exported value, which may have been edited, with the types of `list_lost_types`. Raises MisfitError."""
 
     def restore(key: str | int, item: Any) -> Any:
-        step = str(key).replace("~", "~0").replace("/", "~1")
-        return restore_types(item, types, is_json=is_json, pointer=f"{pointer}/{step}")
+        return restore_types(item, types, is_json=is_json, pointer=_extend_pointer(pointer, str(key)))
 
     if isinstance(data, dict):
         data = {key: restore(key, item) for key, item in data.items()}

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from sluice.api.body import spec_of
 from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
 from sluice.api.listener import Listener, ListenerType
+from sluice.api.quantity import is_quantity
 from sluice.api.reading import read
 from sluice.manifests.names import SUPERVISOR_PORT
 from sluice.manifests.strimzi_objects import POD_SELECTOR_LABEL
@@ -26,8 +27,8 @@ from sluice.plan.tenant.prefixes import describe_overlaps
 
 BESIDE_HEAP: Final = 128 * 2**20
 """Memory in bytes that Java and Kafka need at least in addition to the heap."""
-_UNITS: Final = {"k": 2**10, "m": 2**20, "g": 2**30}
-_QUANTITY: Final = re.compile(r"[0-9]+(\.[0-9]*)?([eE][+-]?[0-9]+|[numkMGTPE]|[KMGTPE]i)?")
+HEAP_UNITS: Final = {"": 1, "k": 2**10, "m": 2**20, "g": 2**30}
+"""The bytes that each suffix of Java's heap sizes stands for."""
 _NAMESPACE: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?")
 _HOST: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?)*\.?")
 
@@ -75,7 +76,7 @@ def _namespace_conflicts(spec: MessagingClusterSpec) -> Iterator[str]:
 def _quantity_conflicts(pool: NodePool) -> Iterator[str]:
     for part in ("requests", "limits"):
         for resource, value in (getattr(pool.resources, part, None) or {}).items():
-            if not _QUANTITY.fullmatch(str(value)):
+            if not is_quantity(value):
                 yield (
                     f"node pool {pool.name} sets resources.{part}.{resource} to {value}, which isn't a valid "
                     "Kubernetes quantity, so its pods can't be created. Use values such as 500m or 2 for CPU, and "
@@ -89,7 +90,7 @@ def heap_fits(heap: str, limit: str) -> bool:
         memory = quantity_bytes(limit)
     except ValueError:
         return True  # Kubernetes refuses the quantity
-    return int(heap[:-1]) * _UNITS[heap[-1].lower()] + BESIDE_HEAP <= memory
+    return int(heap[:-1]) * HEAP_UNITS[heap[-1].lower()] + BESIDE_HEAP <= memory
 
 
 def _heap_conflicts(pool: NodePool) -> Iterator[str]:

@@ -3,12 +3,12 @@
 import re
 from typing import Any, Final
 
+from sluice.plan.cluster.spec_conflicts import HEAP_UNITS
 from sluice.plan.cluster.storage.volumes import quantity_bytes
 from sluice.plan.importing.strimzi_cluster.pod_templates import drop_empty
 from sluice.plan.importing.strimzi_cluster.report import FieldOutcome, FieldReport
 from sluice.plan.importing.strimzi_fields import StrimziFields
 
-_UNITS: Final = {"": 1, "k": 2**10, "m": 2**20, "g": 2**30}
 _SMALLEST_HEAP: Final = 2**30
 """The heap that Kafka's own start script sets."""
 _LARGEST_HEAP: Final = 5 * 2**30
@@ -99,11 +99,11 @@ def _read_initial_heap(jvm: StrimziFields) -> int:
     text = jvm.take_text("-Xms") or "0"
     if (size := re.fullmatch(r"([0-9]+)([kmg]?)", text.lower())) is None:
         raise jvm.reject("-Xms", f"is {text}: set a size such as 2g")
-    return int(size[1]) * _UNITS[size[2]]
+    return int(size[1]) * HEAP_UNITS[size[2]]
 
 
 def _format_heap(size: int) -> str:
-    mebibytes = size // _UNITS["m"]
+    mebibytes = size // HEAP_UNITS["m"]
     return f"{mebibytes}m" if mebibytes % 1024 else f"{mebibytes // 1024}g"
 
 
