@@ -18,6 +18,7 @@ from sluice.cli.printing import INCOMPLETE, format_output
 from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail
 from sluice.plan.admission.manifest_check import CheckLevel, ManifestChange, ManifestFinding, store_manifest
 from sluice.plan.admission.manifest_size import warn_of_size
+from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.text import format_count
 
 _MARKS: Final = (API_VERSION, f"{GROUP}/v", "apiVersion: sluice", "clusterRef")
@@ -138,14 +139,14 @@ def _print_result(checked: _ManifestSet, changed: int, output: str | None) -> in
         objects = f"{format_count(len(checked.places), 'object')}, {changed} new or changed"
         verdict = "Failed" if code else "Passed"
         text = "\n".join([*map(_format_finding, checked.findings), f"{verdict}: {objects} ({totals})"])
-    typer.echo(text.encode(errors="replace"))
+    typer.echo(text.encode())
     return code
 
 
 def _format_finding(found: Body) -> str:
     where = ":".join(str(found[part]) for part in ("file", "line") if found.get(part))
     about = str(Key(found["kind"], found["namespace"], found["name"])) if "kind" in found else ""
-    return ": ".join(filter(None, (where, found["level"], about, found["message"])))
+    return escape_controls(": ".join(filter(None, (where, found["level"], about, found["message"]))))
 
 
 def _read_set(sources: Sequence[str], namespace: str) -> _ManifestSet:

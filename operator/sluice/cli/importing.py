@@ -12,9 +12,8 @@ from sluice.api.objects import KINDS, Cluster, key_of
 from sluice.cli.inventory import request_inventory
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.manifest_files import note_overlooked_files, read_manifests
-from sluice.cli.printing import format_documents
+from sluice.cli.printing import format_documents, print_note
 from sluice.cli.strimzi_files import set_aside_unrelated_files
-from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.plan.admission.manifest_check import CheckLevel, ManifestChange, store_manifest
 from sluice.plan.importing.conversion import NAMED_BY, Conversion
@@ -51,7 +50,7 @@ def run_strimzi(
             f"found nothing to convert: {'the input' if source == '-' else source} contains no KafkaTopic or KafkaUser"
         )
         causes = files.unread or [", only ".join([nothing, *result.ignored])]
-        return print_failure("\n".join([*causes, *files.notes, *unrelated]))
+        return _print_report([*causes, *files.notes, *unrelated], 1)
     result.left_out[:0] = files.unread
     result.ignored += [*files.notes, *unrelated]
     return _write(result, folder)
@@ -72,7 +71,7 @@ def run_strimzi_with_cluster(
     try:
         result = convert_repository(files.documents, cluster, namespace, strimzi_cluster, home)
     except UnconvertibleError as error:
-        return print_failure("\n".join([f"nothing was written: {error}", *files.unread, *files.notes, *unrelated]))
+        return _print_report([f"nothing was written: {error}", *files.unread, *files.notes, *unrelated], 1)
     # Each of these files may define a listener or a user.
     result.stops[:0] = [*files.unread, *files.notes]
     result.ignored += unrelated
@@ -112,10 +111,16 @@ def _write(result: Conversion, folder: Path | None) -> int:
         try:
             _write_files(result.manifests, folder)
         except OSError as error:
-            return print_failure(f"the manifests can't be written: {error}")
+            return print_note(f"the manifests can't be written: {error}", 1)
         where = f" to {folder}"
-    typer.echo("\n".join(import_report_lines(result, where)), err=True)
-    return 0 if result.is_complete else 1
+    return _print_report(import_report_lines(result, where), 0 if result.is_complete else 1)
+
+
+def _print_report(lines: Sequence[str], code: int) -> int:
+    """Print lines that may quote other people's files, so that none can act on the terminal or pass for two lines."""
+    for line in lines:
+        print_note(line)
+    return code
 
 
 def _write_files(manifests: Sequence[Mapping[str, Any]], folder: Path) -> None:

@@ -1,20 +1,33 @@
-"""Split a file into documents and objects as kubectl does: its encoding, JSON or YAML, separators, and Lists."""
+"""The reader of manifests for ``check`` and ``import``: it splits JSON or YAML into documents, and Lists into items."""
 
-import codecs
 import json
 import math
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Final
 
-import yaml
-
 from sluice.cli.kubectl_scalars import convert_number
-from sluice.cli.kubectl_yaml import ReadingRemark, YamlDocument, YamlNode, remark_on_duplicate
+from sluice.cli.kubectl_yaml import (
+    LARGEST_DOCUMENT,
+    MOST_LEVELS,
+    MOST_VALUES,
+    DocumentLimitError,
+    ReadingRemark,
+    YamlCollection,
+    YamlDocument,
+    YamlNode,
+    YamlScalar,
+    remark_on_duplicate,
+)
 
 _JSON_SPACE: Final = re.compile(r"[ \t\r\n]*")
+_SEPARATOR: Final = re.compile(r"^---(.*)\n", re.MULTILINE)
+_DIRECTIVE: Final = re.compile(r"(?:[ \t]*(?:#.*)?\n)*+%")
+
+type _NodeParts = dict[str | int, tuple[int, YamlNode]]
+"""The line and the node of each field or item of a collection."""
 
 
 @dataclass
@@ -25,6 +38,7 @@ class ManifestDocument:
     text: str
     first_line: int
     remarks: list[ReadingRemark] = field(default_factory=list)
+    _parts: dict[YamlCollection, _NodeParts] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @cached_property
     def _root(self) -> YamlNode | None:
@@ -39,48 +53,62 @@ class ManifestDocument:
             return self.first_line
         line = node.line
         for step in path:
-            parts: dict[Any, tuple[YamlNode, YamlNode]] = {
-                getattr(key.event, "value", None): (key, value) for key, value in node.list_pairs()
-            }
-            if isinstance(node.event, yaml.SequenceStartEvent):
-                parts = {at: (item, item) for at, item in enumerate(node.children)}
-            if step not in parts:
+            if not isinstance(node, YamlCollection):
                 break
-            line = parts[step][0].line
-            node = parts[step][1].follow_alias()
+            if node not in self._parts:  # a List can have thousands of items, each with a finding
+                self._parts[node] = _index_parts(node)
+            if step not in self._parts[node]:
+                break
+            line, node = self._parts[node][step]
         return line
 
 
-def read_documents(data: bytes) -> list[ManifestDocument]:
-    """The documents of a file, without the empty ones. Raises a ValueError with the cause if kubectl can't read it."""
-    encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
-    text = data.decode(encoding, errors="replace")
-    if "\0" in text:
-        raise ValueError("kubectl reads only UTF-8, and UTF-16 with a byte-order mark: save the file in UTF-8")
-    documents, end = _read_json(text) if text.lstrip().startswith("{") else ([], 0)
-    for chunk, line in _split_yaml(text[end:], text.count("\n", 0, end) + 1):
-        parsed = YamlDocument(chunk, line)
-        documents.append(ManifestDocument(parsed.build_value(), chunk, line, parsed.remarks))
-    has_replaced_bytes = "\ufffd" in text and "\ufffd" not in data.decode(encoding, errors="ignore")
-    if has_replaced_bytes:
-        for document in documents:
-            _remark_on_encoding(document)
+def _index_parts(node: YamlCollection) -> _NodeParts:
+    if node.is_mapping:
+        return {key.text: (key.line, value) for key, value in node.list_pairs() if isinstance(key, YamlScalar)}
+    return {at: (item.line, item) for at, item in enumerate(node.children)}
+
+
+def read_documents(text: str) -> list[ManifestDocument]:
+    """The documents of a file, without the empty ones. Raises a ValueError with the line and the cause."""
+    chunks = list(_split_yaml(text))
+    for chunk, line in chunks:
+        if len(chunk.encode()) > LARGEST_DOCUMENT:
+            raise DocumentLimitError.for_size(line, f"{LARGEST_DOCUMENT // 2**20} MiB")
+    documents = _read_json(text) if len(chunks) == 1 and text.lstrip().startswith(("{", "[")) else None
+    if documents is None:
+        documents = [_read_yaml(chunk, line) for chunk, line in chunks]
     return [document for document in documents if document.value is not None]
 
 
-def _remark_on_encoding(document: ManifestDocument) -> None:
-    position = document.text.find("\ufffd")
-    if position >= 0:
-        line = document.first_line + document.text.count("\n", 0, position)
-        why = "this line isn't in UTF-8, so kubectl replaces some of its characters: save the file in UTF-8"
-        document.remarks.append(ReadingRemark(line, why))
+def _split_yaml(text: str) -> Iterator[tuple[str, int]]:
+    """Each document's text and first line. kubectl splits at each line that begins with ``---``, before it parses."""
+    text = text.replace("\r\n", "\n").removesuffix("\n") + "\n"
+    start = 0
+    line = 1
+    for separator in _SEPARATOR.finditer(text):
+        yield text[start : separator.start()], line
+        line += text.count("\n", start, separator.start())
+        if separator[1].strip()[:1] not in ("", "#"):
+            raise ValueError(f"in line {line}, kubectl allows only a comment after ---: move the rest to a new line")
+        start = separator.end()
+        line += 1
+    yield text[start:], line
 
 
-def _read_json(text: str) -> tuple[list[ManifestDocument], int]:
-    """Read consecutive JSON values, as jq prints them. Return them and the position at which YAML may continue.
+def _read_yaml(text: str, first_line: int) -> ManifestDocument:
+    if directive := _DIRECTIVE.match(text):
+        line = first_line + directive[0].count("\n")
+        raise ValueError(f"line {line} is a directive, which kubectl can't read: remove it")
+    parsed = YamlDocument(text, first_line)
+    value = parsed.build_value()
+    return ManifestDocument(value, text, first_line, list(parsed.remarks))
 
-    As in kubectl, YAML may follow the first value or replace it, but after two values the rest has to be JSON. Each
-    document gets a remark for each field that appears twice with different values.
+
+def _read_json(text: str) -> list[ManifestDocument] | None:
+    """Read consecutive JSON values, as jq prints them. Return None if the text may be YAML, such as ``{a: 1}``.
+
+    Each document gets a remark for each field that appears twice with different values.
     """
     documents: list[ManifestDocument] = []
     repeated: list[str] = []
@@ -99,7 +127,6 @@ def _read_json(text: str) -> tuple[list[ManifestDocument], int]:
         parse_float=_parse_number,
         parse_constant=refuse_constant,
     )
-    end = 0
     line = 1
     start = _skip_space(text, 0)
     previous_start = 0
@@ -108,21 +135,38 @@ def _read_json(text: str) -> tuple[list[ManifestDocument], int]:
         try:
             value, end = decoder.raw_decode(text, start)
         except json.JSONDecodeError as error:
-            if len(documents) > 1:
-                raise ValueError(
-                    f"line {error.lineno} isn't JSON, although the documents before it are: {error.msg}"
-                ) from None
-            # kubectl goes on in the next line, or at the first character of this one that isn't white space.
-            newline = text.find("\n", end, start)
-            return documents, newline + 1 if newline >= 0 else start
+            if not documents or text[start] == "#":
+                return None
+            raise ValueError(
+                f"line {error.lineno} isn't JSON, although the text before it is: {error.msg}. Correct it, or put ---"
+                " between the documents"
+            ) from None
         except RecursionError:
-            raise ValueError(f"the document in line {line} is nested too deeply") from None
+            raise DocumentLimitError.for_depth(line) from None
+        _check_limits(value, line)
         remarks = [remark_on_duplicate(line, name) for name in repeated]
         documents.append(ManifestDocument(value, text[start:end], line, remarks))
         repeated.clear()
         previous_start = start
         start = _skip_space(text, end)
-    return documents, len(text)
+    return documents
+
+
+def _check_limits(value: Any, line: int) -> None:
+    """Apply the limits of YAML documents to the JSON value that starts in ``line``."""
+    level = [value]
+    count = 1
+    for _ in range(MOST_LEVELS + 1):
+        mappings = [part for part in level if isinstance(part, dict)]
+        collections: list[Collection[Any]] = [part for part in level if isinstance(part, list)]
+        collections += [mapping.values() for mapping in mappings]
+        if not collections:
+            return
+        count += sum(map(len, collections)) + sum(map(len, mappings))
+        if count > MOST_VALUES:
+            raise DocumentLimitError.for_size(line, f"{MOST_VALUES:,} keys and values")
+        level = [part for collection in collections for part in collection]
+    raise DocumentLimitError.for_depth(line)
 
 
 def _skip_space(text: str, start: int) -> int:
@@ -134,23 +178,6 @@ def _parse_number(text: str) -> Any:
     if not math.isfinite(float(text)):
         raise ValueError(f"the number {text[:30]} is too large: put it in quotes")
     return convert_number(int(text) if text.lstrip("-").isdigit() else float(text))
-
-
-def _split_yaml(text: str, first_line: int) -> Iterator[tuple[str, int]]:
-    """Each document's text and first line. kubectl splits at each line that begins with ``---``, before it parses."""
-    lines: list[str] = []
-    for number, line in enumerate(text.replace("\r\n", "\n").removesuffix("\n").split("\n"), first_line):
-        if line.startswith("---") and line[3:].strip()[:1] not in ("", "#"):
-            raise ValueError(f"in line {number}, kubectl allows only a comment after ---: move the rest to a new line")
-        if line.startswith("%") and not any(earlier.strip()[:1] not in ("", "#") for earlier in lines):
-            raise ValueError(f"line {number} is a directive, which kubectl can't read: remove it")
-        if line.startswith("---") and lines:
-            yield "".join(lines), first_line
-            lines = []
-            first_line = number + 1
-        else:
-            lines.append(f"{line}\n")
-    yield "".join(lines), first_line
 
 
 def list_items(document: dict[str, Any]) -> list[Any] | None:

@@ -1,6 +1,5 @@
 """Reads the user's manifests, in YAML or JSON, from a file, a directory or standard input."""
 
-import json
 import os
 import re
 import sys
@@ -10,23 +9,15 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
-import yaml
-
 from sluice.cli.kubectl_documents import ManifestDocument, read_documents
-from sluice.cli.text_files import decode_text
+from sluice.cli.kubectl_yaml import DocumentLimitError
+from sluice.plan.browse.text_decoding import decode_text
 from sluice.plan.importing.strimzi_fields import RENDERING
 
 _SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 _TEMPLATE_SUFFIXES: Final = frozenset(
     {".cue", ".gotmpl", ".j2", ".jsonnet", ".libsonnet", ".tf", ".tftpl", ".tmpl", ".tpl"}
 )
-
-
-class _ManifestLoader(yaml.SafeLoader):
-    """Takes a plain ``=`` for text, as Kubernetes does."""
-
-
-_ManifestLoader.add_constructor("tag:yaml.org,2002:value", lambda _, node: node.value)
 
 
 @dataclass(frozen=True)
@@ -54,7 +45,7 @@ class ManifestFiles:
     unread: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     places: list[DocumentPlace] = field(default_factory=list)
-    """With ``to_check``, one for each document."""
+    """One for each document."""
     patches: set[Path] = field(default_factory=set)
     """The files that a kustomization in the folder names as patches."""
     patched_kinds: dict[Path, set[str]] = field(default_factory=dict)
@@ -82,7 +73,7 @@ def read_manifests(
 ) -> ManifestFiles:
     """Read a file, standard input (``-``), or those files in a folder and below it that mention one of these kinds.
 
-    ``to_check``: the manifests are checked, not converted, so they are read exactly as kubectl reads them.
+    ``to_check``: the manifests are checked, not converted, so the caller reports the remarks on the documents.
     ``clues``: the texts of which a file has to contain one, if the names of the kinds are too common for that.
     """
     found = ManifestFiles()
@@ -126,8 +117,16 @@ def _read_directory(
 
 
 def _mentions_any(data: bytes, clues: Collection[str]) -> bool:
-    letters = data.replace(b"\0", b"").lower()  # without its zero bytes, ASCII text in UTF-16 is found too
+    letters = make_searchable(data).lower()
     return any(clue.lower().encode() in letters for clue in clues)
+
+
+def make_searchable(data: bytes) -> bytes:
+    """A file's bytes, in which ASCII words can be found whatever the encoding is.
+
+    Files are selected before they are decoded, so that an unrelated file in a rejected encoding causes no error.
+    """
+    return data.replace(b"\0", b"")
 
 
 def _note_kustomization(found: ManifestFiles, file: Path, verb: str) -> None:
@@ -139,12 +138,31 @@ def _note_kustomization(found: ManifestFiles, file: Path, verb: str) -> None:
 
 
 def _add_documents(found: ManifestFiles, file: Path, data: bytes, kinds: Collection[str], *, to_check: bool) -> None:
-    if to_check:
-        documents = _read_as_kubectl(data)
-        found.documents += [document.value for document in documents]
-        found.places += [DocumentPlace(str(file), document) for document in documents]
-    else:
-        found.documents += _parse(decode_text(data), kinds)
+    text = decode_text(data)
+    try:
+        documents = read_documents(text)
+    except ValueError as error:
+        if "{{" in text and not isinstance(error, DocumentLimitError):
+            raise _TemplateError("check" if to_check else "convert") from None
+        raise
+    if not to_check:
+        _report_remarks(found, file, documents, kinds)
+    found.documents += [document.value for document in documents]
+    found.places += [DocumentPlace(str(file), document) for document in documents]
+
+
+def _report_remarks(
+    found: ManifestFiles, file: Path, documents: list[ManifestDocument], kinds: Collection[str]
+) -> None:
+    """Raise a ValueError if a conversion would lose a part of a document with these kinds, and note other remarks."""
+    definition = re.compile(rf"\bkind\W+({'|'.join(map(re.escape, kinds))})(List)?\b")
+    for document in documents:
+        if not (document.remarks and definition.search(document.text)):
+            continue
+        for line, message, is_error in document.remarks:
+            if is_error:
+                raise ValueError(f"in line {line}, {message}")
+            found.notes.append(f"{file}:{line}: {message}")
 
 
 @contextmanager
@@ -172,7 +190,7 @@ def note_overlooked_files(found: ManifestFiles, source: str, kinds: Collection[s
         if cause is None:
             continue
         try:
-            if definition.search(file.read_bytes().replace(b"\0", b"")):
+            if definition.search(make_searchable(file.read_bytes())):
                 found.add_note(file, f"{file} is skipped, because {cause}")
         except OSError as error:
             found.add_note(file, f"{file} can't be read: {error.strerror}")
@@ -212,11 +230,19 @@ def is_kustomization(file: Path) -> bool:
     return file.stem.lower() == "kustomization"
 
 
+def parse_kustomization(data: bytes) -> Any:
+    """The fields of a kustomization. Raises a ValueError if it can't be read completely."""
+    documents = read_documents(decode_text(data))
+    if len(documents) > 1 or any(remark.is_error for document in documents for remark in document.remarks):
+        raise ValueError("a kustomization has to be one document, in which each field appears once")
+    return documents[0].value if documents else {}
+
+
 def only_lists_files(kustomization: Path) -> bool:
     """Whether a kustomization lists all manifests beside it, nothing outside its folder, and changes nothing."""
     folder = kustomization.parent.resolve()
-    with suppress(OSError, ValueError, yaml.YAMLError, AttributeError, TypeError):  # its note says that it isn't used
-        fields = yaml.safe_load(decode_text(kustomization.read_bytes())) or {}
+    with suppress(OSError, ValueError, AttributeError, TypeError):  # its note says that it isn't used
+        fields = parse_kustomization(kustomization.read_bytes())
         listed = {(folder / resource).resolve() for resource in fields.get("resources") or ()}
         beside = {file for file in folder.iterdir() if file.suffix in _SUFFIXES and file.name != kustomization.name}
         is_inside = all(path.exists() and path.is_relative_to(folder) for path in listed)
@@ -225,8 +251,8 @@ def only_lists_files(kustomization: Path) -> bool:
 
 
 def _list_patches(kustomization: Path) -> Iterator[Path]:
-    with suppress(OSError, ValueError, yaml.YAMLError, AttributeError, TypeError):  # its note says that it isn't used
-        fields = yaml.safe_load(decode_text(kustomization.read_bytes()))
+    with suppress(OSError, ValueError, AttributeError, TypeError):  # its note says that it isn't used
+        fields = parse_kustomization(kustomization.read_bytes())
         for patch in (*(fields.get("patches") or ()), *(fields.get("patchesStrategicMerge") or ())):
             yield (kustomization.parent / (patch if isinstance(patch, str) else patch.get("path", ""))).resolve()
 
@@ -254,79 +280,3 @@ def _list_files(folder: Path, found: ManifestFiles, verb: str, *, with_hidden: b
             if not name.startswith(".") or (with_hidden and path.suffix in _SUFFIXES):
                 files.append(path)
     return sorted(file for file in files if file.name == "Kustomization" or _has_manifest_suffix(file))
-
-
-def _read_as_kubectl(data: bytes) -> list[ManifestDocument]:
-    try:
-        return read_documents(data)
-    except ValueError:
-        if b"{{" in data:
-            raise _TemplateError("check") from None
-        raise
-
-
-def _parse(text: str, kinds: Collection[str]) -> list[Any]:
-    try:
-        return list(_parse_json(text))
-    except json.JSONDecodeError:
-        pass  # YAML is next, and its errors name line and cause
-    try:
-        return list(_parse_yaml(_ManifestLoader(text), kinds))
-    except yaml.YAMLError as error:
-        if "{{" in text:
-            raise _TemplateError("convert") from None
-        mark = getattr(error, "problem_mark", None)
-        problem = getattr(error, "problem", None)
-        where = (f"line {mark.line + 1} isn't valid YAML: {problem}") if mark else " ".join(str(error).split())
-        raise ValueError(where) from None
-
-
-def _parse_json(text: str) -> Iterator[Any]:
-    """One value, or several in a row, as jq prints them."""
-    decoder = json.JSONDecoder(object_pairs_hook=_build_object)
-    rest = text.strip()
-    while rest:
-        value, end = decoder.raw_decode(rest)
-        yield value
-        rest = rest[end:].lstrip()
-
-
-def _build_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    fields = dict(pairs)
-    for key, value in pairs:
-        if fields[key] is not value and fields[key] != value:
-            raise ValueError(f"an object has the field {key} twice, with different values: remove one")
-    return fields
-
-
-def _parse_yaml(loader: _ManifestLoader, kinds: Collection[str]) -> Iterator[Any]:
-    while loader.check_node() and (node := loader.get_node()) is not None:
-        nodes = _list_nodes(node)
-        if any(isinstance(child, yaml.ScalarNode) and child.value in kinds for child in nodes):
-            for child in nodes:
-                _check_keys(child)
-        yield loader.construct_document(node)
-
-
-def _list_nodes(root: yaml.Node) -> list[yaml.Node]:
-    nodes = [root]
-    seen = {root}
-    for node in nodes:
-        if not isinstance(node, yaml.ScalarNode):
-            parts = [entry[1] if isinstance(node, yaml.MappingNode) else entry for entry in node.value]
-            nodes += [part for part in parts if part not in seen]
-            seen.update(parts)
-    return nodes
-
-
-def _check_keys(node: yaml.Node) -> None:
-    """Refuse a mapping that has a key twice with different values. PyYAML would silently keep the last."""
-    if not isinstance(node, yaml.MappingNode):
-        return
-    values: dict[str, yaml.Node] = {}
-    for key, value in node.value:
-        if isinstance(key, yaml.ScalarNode) and values.setdefault(key.value, value).value != value.value:
-            raise ValueError(
-                f"line {key.start_mark.line + 1} has the field {key.value} a second time: remove one, or put ---"
-                " between two objects"
-            )

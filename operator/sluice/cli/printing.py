@@ -33,7 +33,8 @@ class _Dumper(yaml.SafeDumper):
 
 def _represent_text(dumper: yaml.SafeDumper, value: str) -> yaml.ScalarNode:
     plain = _PLAIN.fullmatch(value) and value.lower() not in _WORDS
-    sentence = any(map(str.isspace, value))  # which PyYAML quotes where it has to be
+    # PyYAML quotes a sentence where it has to. Invisible characters need escapes, which only double quotes allow.
+    sentence = any(map(str.isspace, value)) and value.replace("\n", "").isprintable()
     return dumper.represent_scalar("tag:yaml.org,2002:str", value, style=None if plain or sentence else '"')
 
 
@@ -43,8 +44,11 @@ _Dumper.add_representer(str, _represent_text)
 def format_output(value: Any, output: str) -> str:
     """A value as ``json`` or ``yaml``, without a newline at the end."""
     if output == "json":
-        return "\n".join(map(escape_controls, json.dumps(value, indent=2, ensure_ascii=False).split("\n")))
-    return yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True).rstrip("\n")
+        text = json.dumps(value, indent=2, ensure_ascii=False)
+    else:
+        # PyYAML leaves some invisible characters unescaped, such as those that reverse the direction of text.
+        text = yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True).rstrip("\n")
+    return "\n".join(map(escape_controls, text.split("\n")))
 
 
 def format_documents(values: Iterable[Any]) -> str:

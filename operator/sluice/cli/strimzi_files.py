@@ -6,10 +6,14 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any, Final
 
-import yaml
-
-from sluice.cli.manifest_files import ManifestFiles, is_kustomization, may_define_objects, only_lists_files
-from sluice.cli.text_files import decode_text
+from sluice.cli.manifest_files import (
+    ManifestFiles,
+    is_kustomization,
+    make_searchable,
+    may_define_objects,
+    only_lists_files,
+    parse_kustomization,
+)
 from sluice.plan.importing.strimzi_objects import STRIMZI_GROUPS
 from sluice.plan.text import format_count, join_some
 
@@ -40,7 +44,7 @@ class _StrimziSearch:
         groups = "|".join(map(re.escape, STRIMZI_GROUPS))
         # Mere references don't match: the label strimzi.io/kind, kind="Kafka" in PromQL, and a Role's API group.
         kind = rf"(?<![\w/])kind\W*(:|\s=)\W*({'|'.join(kinds)})\b"
-        self._definition = re.compile(rf"{kind}|({groups})/v\d", re.IGNORECASE)
+        self._definition = re.compile(rf"{kind}|({groups})/v\d".encode(), re.IGNORECASE)
         self._visits: dict[Path, tuple[bool, list[Path]]] = {}
 
     def affects_objects(self, path: Path) -> bool:
@@ -68,7 +72,7 @@ class _StrimziSearch:
             data = path.read_bytes()
         except OSError:
             return True, []
-        if self._definition.search(data.replace(b"\0", b"").decode("latin-1")):
+        if self._definition.search(make_searchable(data)):
             return True, []
         if not is_kustomization(path):
             return False, []
@@ -85,8 +89,8 @@ def _list_entries(directory: Path) -> Iterator[Path]:
 def _follow_kustomization(file: Path, data: bytes) -> tuple[bool, list[Path]]:
     """Whether a kustomization may load Strimzi's objects from elsewhere, and the local paths that it may load."""
     try:
-        sources = _list_sources(yaml.safe_load(decode_text(data)) or {})
-    except ValueError, yaml.YAMLError, AttributeError, TypeError:
+        sources = _list_sources(parse_kustomization(data))
+    except ValueError, AttributeError, TypeError:
         return True, []
     # Its own directory counts too, because the import reads the manifests that the kustomization leaves out.
     local = [file.parent.resolve()]

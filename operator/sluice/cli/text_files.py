@@ -1,16 +1,13 @@
-"""Decodes text files in UTF-8, UTF-16 or UTF-32, with or without a byte-order mark."""
+"""Reads a client's configuration, and the files that it refers to, such as certificates and tokens."""
 
-import json
+from pathlib import Path
+
+from sluice.plan.browse.text_decoding import decode_text
 
 
-def decode_text(data: bytes) -> str:
-    """The text of a file in UTF-8, UTF-16 (as PowerShell writes it) or UTF-32, with or without a byte-order mark.
-
-    Raises:
-        ValueError: it has another encoding.
-    """
+def read_named_file(path: Path | str) -> str:
+    """The text of a file. Raises an OSError, or a ValueError whose message includes the path."""
     try:
-        return data.decode(json.detect_encoding(data))
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise ValueError(f"line {line} isn't text in UTF-8: save the file in UTF-8") from None
+        return decode_text(Path(path).read_bytes())
+    except ValueError as error:
+        raise ValueError(f"in {path}, {error}") from None

@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Final
 from urllib.parse import unquote, urlsplit
 
 from sluice.browse.client_config import AWS_MECHANISM, TOKEN_MECHANISMS
+from sluice.cli.text_files import read_named_file
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.token_sources import AwsIam, ClientCredentials, find_region
 from sluice.kafka.tokens import OAUTHBEARER, RenewedToken, Token, TokenError, TokenSource
@@ -26,9 +27,11 @@ class _TokenFile:
 
     async def fetch(self) -> Token:
         try:
-            text = await asyncio.to_thread(self.path.read_text, encoding="ascii", errors="replace")
+            text = await asyncio.to_thread(read_named_file, self.path)
         except OSError as error:
             raise TokenError(f"the token in {self.path} can't be read: {error.strerror}") from error
+        except ValueError as error:
+            raise TokenError(f"the token can't be read: {error}") from error
         token = Token.parse(text, f"the content of {self.path}")
         if token.expired:
             raise TokenError(f"the token in {self.path} expired at {token.expiry}: write a new token to that file")
@@ -71,7 +74,7 @@ def _build_source(settings: ConnectionSettings, config: Mapping[str, Any]) -> To
             f"OAuth server's URL together with {_PREFIX}client.id and {_PREFIX}client.secret"
         )
     ca_file = config.get("https.ca.location")
-    ca = Path(ca_file).read_text(encoding="utf-8") if ca_file else config.get("https.ca.pem")
+    ca = read_named_file(ca_file) if ca_file else config.get("https.ca.pem")
     return ClientCredentials(
         url=url, client_id=client_id, client_secret=secret, scope=config.get(f"{_PREFIX}scope"), ca_pem=ca
     )

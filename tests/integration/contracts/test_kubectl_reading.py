@@ -1,4 +1,7 @@
-"""``sluice check`` reads random files as the real kubectl does. ``SLUICE_TEST_MANIFESTS`` sets their number."""
+"""``sluice check`` finds the same values in random files as the real kubectl.
+
+``SLUICE_TEST_MANIFESTS`` sets the number of files.
+"""
 
 import json
 import os
@@ -9,6 +12,7 @@ from random import Random
 
 from harness.local_kubernetes.embedded import binaries
 from sluice.cli.kubectl_documents import list_items, read_documents
+from sluice.plan.browse.text_decoding import decode_text
 
 FILES = int(os.environ.get("SLUICE_TEST_MANIFESTS", "1500"))
 WORDS = [
@@ -25,6 +29,13 @@ KEYS = ["a", "b", "c", "on", "54321"]
 SEPARATORS = [*["---\n"] * 8, "--- # note\n", "---\t\n", "---\n---\n", "---\n# only this\n---\n", "...\n---\n"]
 RISKY_SEPARATORS = ["...\n", "--- a\n", "----\n", "---#\n", "---\n%YAML 1.1\n---\n", "", "---\n\ufeff"]
 ENCODINGS = [*["utf-8"] * 30, "utf-8-sig", "utf-16", "utf-16", "utf-16-le", "utf-32", "latin-1"]
+ONLY_SLUICE_REJECTS = re.compile(
+    r"found unexpected ':'|unknown escape character|isn't valid UTF-8|although the text before it is"
+    r"|has \.inf or \.nan|has a key that is empty"  # kubectl accepts these in a value that a repeated key replaces
+)
+"""The causes for which the check may reject a file that kubectl reads. The manual lists them."""
+ONLY_KUBECTL_REJECTS = re.compile(r"\?|\\/|\A\s*\{(?s:.*)\n---")
+"""The syntax that the check may accept although kubectl doesn't. The manual lists it."""
 
 
 class ManifestDrawing:
@@ -139,7 +150,7 @@ def parse_integer(text):
 def read_with_sluice(data):
     """The objects, or the reason that kubectl would refuse the file."""
     try:
-        documents = [document.value for document in read_documents(data)]
+        documents = [document.value for document in read_documents(decode_text(data))]
     except ValueError as error:
         return str(error)
     if not all(isinstance(document, dict) and {"apiVersion", "kind"} <= document.keys() for document in documents):
@@ -147,7 +158,14 @@ def read_with_sluice(data):
     return [body for document in documents for body in list_items(document) or [document]]
 
 
-def test_random_files_give_the_same_objects_in_the_check_and_in_kubectl_or_are_rejected_by_both(tmp_path):
+def is_known_difference(data, ours, theirs):
+    """Whether only one of the two rejects a file, for a documented cause. Different values are never excused."""
+    if isinstance(ours, str):
+        return bool(ONLY_SLUICE_REJECTS.search(ours))
+    return theirs is None and bool(ONLY_KUBECTL_REJECTS.search(decode_text(data)))
+
+
+def test_random_files_give_the_same_objects_in_the_check_and_in_kubectl_unless_their_syntax_is_unusual(tmp_path):
     files = {f"f{seed}": ManifestDrawing(seed).draw_file() for seed in range(FILES)}
     for name, data in files.items():
         (tmp_path / f"{name}.yaml").write_bytes(data)
@@ -156,8 +174,8 @@ def test_random_files_give_the_same_objects_in_the_check_and_in_kubectl_or_are_r
     for name, data in files.items():
         ours, theirs = read_with_sluice(data), None if name in refused else objects.get(name)
         outcomes["refused" if name in refused else "read"] += 1
-        if isinstance(ours, str) and "found unexpected ':'" in ours:
-            continue  # the guide names this difference
+        if is_known_difference(data, ours, theirs):
+            continue
         # As text, since Python takes True for 1.
         if json.dumps(None if isinstance(ours, str) else ours, sort_keys=True) != json.dumps(theirs, sort_keys=True):
             different.append(f"{name}: {data}\n  Sluice: {ours}\n  kubectl: {theirs}")

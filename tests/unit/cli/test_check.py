@@ -169,6 +169,7 @@ def test_a_moved_file_is_compared_however_it_was_saved(content, line):
         ),
         (json.dumps([yaml.safe_load(ORDERS)]), "kubectl can't apply an array"),
         (ORDERS.encode("utf-16-le"), "save the file in UTF-8"),
+        (f"{ORDERS}# für".encode("latin-1"), "new/a.yaml can't be read: line 8 isn't valid UTF-8"),
         (f"{ORDERS}---\n{ORDERS}", "this object is also defined in new/a.yaml:1"),
         (f"{ORDERS}---\n{ORDERS.replace('orders', 'again')}  topicName: orders", "also uses the name orders in Kafka"),
         (f"{ORDERS.replace('orders', 'a.b')}---\n{ORDERS}  topicName: a_b", "collides with a.b"),
@@ -186,7 +187,6 @@ def test_what_cannot_be_applied_fails_with_its_cause(content, words):
         (ORDERS.replace("6", "\t6\t# a tab"), "warning: 0"),
         (ORDERS.replace("6", "0o6") + "  config: {retention.ms: 6.048e8}", "warning: 0"),
         (ORDERS.replace("  name: orders", "  name: orders\n  labels: {1: a, on: b}"), "warning: 0"),
-        (f"# für\n{ORDERS}".encode("latin-1"), "new/.a.yaml:1: warning: this line isn't in UTF-8"),
         (FEWER + "  <<: {partitions: 6}", "new/.a.yaml:8: warning: kubectl replaces the field partitions above <<"),
     ],
 )

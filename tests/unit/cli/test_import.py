@@ -47,7 +47,8 @@ AS_JSON = json.dumps(yaml.safe_load(ACCENTED.replace("=", '"="')), indent="\t")
 @pytest.mark.parametrize(
     "data",
     [
-        *(ACCENTED.replace("\n", "\r\n").encode(one) for one in ("utf-8", "utf-8-sig", "utf-16", "utf-16-be")),
+        *(ACCENTED.replace("\n", "\r\n").encode(one) for one in ("utf-8", "utf-8-sig", "utf-16")),
+        f"\ufeff{ACCENTED}".encode("utf-16-be"),
         f"[{AS_JSON}]".encode(),
         f'{{"kind": "Service"}}\n{AS_JSON}\n'.encode(),
     ],
@@ -66,10 +67,12 @@ def test_any_saving_of_a_manifest_gives_the_same_utf_8_in_any_locale(
     ("data", "said"),
     [
         (TOPIC.replace("3", "{{ .Values.partitions }}").encode(), "it is a template. Render it first"),
-        ((TOPIC + TOPIC.replace("orders", "bills")).encode(), "line 7 has the field metadata a second time"),
-        (b'{"kind": "KafkaTopic", "spec": {}, "spec": 1}', "the field spec twice"),
-        (ACCENTED.encode("latin-1"), "line 3 isn't text in UTF-8"),
-        (TOPIC.replace("spec", "\tspec").encode(), "line 4 isn't valid YAML"),
+        ((TOPIC + TOPIC.replace("orders", "bills")).encode(), "in line 7, the field metadata appears twice"),
+        (b'{"kind": "KafkaTopic", "spec": {}, "spec": 1}', "the field spec appears twice"),
+        (ACCENTED.encode("latin-1"), "line 3 isn't valid UTF-8"),
+        (TOPIC.encode("utf-16-be"), "line 1 contains a zero byte"),
+        (f"{TOPIC}...\n{TOPIC}".encode(), "in line 6, kubectl ignores the text from here"),
+        (TOPIC.replace("spec", "\tspec").encode(), "line 4 isn't YAML"),
     ],
 )
 def test_a_file_that_cannot_be_read_is_named_with_the_cause(

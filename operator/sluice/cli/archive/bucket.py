@@ -21,6 +21,7 @@ from sluice.cli.progress import ProgressBar
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.plan.archive.repairs import describe_repairs
 from sluice.plan.browse.terminal_escaping import escape_controls
+from sluice.plan.browse.text_decoding import decode_text
 from sluice.plan.text import format_count
 
 BucketWork = Callable[[ArchiveRepository], Awaitable[int]]
@@ -73,8 +74,15 @@ def read_small_file(path: Path, what: str) -> bytes:
         fail(f"{what} {path} can't be read: {error.strerror}. Check the path and its permissions")
 
 
+def _read_small_text(path: Path | str, what: str) -> str:
+    try:
+        return decode_text(read_small_file(Path(path), what))
+    except ValueError as error:
+        fail(f"{what} {path} can't be read: {error}")
+
+
 def _read_ca(path: Path | str | None) -> str | None:
-    return read_small_file(Path(path), "the CA").decode(errors="replace") if path else None
+    return _read_small_text(path, "the CA") if path else None
 
 
 def _build_address(url: str, flags: BucketFlags) -> BucketAddress:
@@ -94,7 +102,7 @@ def _build_address(url: str, flags: BucketFlags) -> BucketAddress:
         )
     keys = {name: value.strip() for name, value in os.environ.items() if name.startswith(("AWS_", "AZURE_"))}
     if cloud == "GCS" and (path := os.environ.get(_GOOGLE_FILE)):
-        keys = {_GOOGLE_FILE: read_small_file(Path(path), _GOOGLE_FILE).decode(errors="replace")}
+        keys = {_GOOGLE_FILE: _read_small_text(path, _GOOGLE_FILE)}
     ca = _read_ca(flags.ca_file or (keys.get("AWS_CA_BUNDLE") if cloud == "S3" else None))
     return BucketAddress(
         url=url,

@@ -14,7 +14,7 @@ from sluice.browse.client_config import TOKEN_MECHANISMS, parse_connection
 from sluice.browse.route import find_direct_obstacle, is_inside_kubernetes, open_route
 from sluice.browse.session import BrowseError, InvalidRangeError, KafkaSession
 from sluice.cli.browse.options import AccessFlags
-from sluice.cli.text_files import decode_text
+from sluice.cli.text_files import read_named_file
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.settings import ConnectionSettings
@@ -109,8 +109,8 @@ async def open_config_session(
     """
     async with AsyncExitStack() as stack:
         try:
-            text = _read_text(path)
-            settings = parse_connection(text, read_file=_read_text)
+            text = read_named_file(path)
+            settings = parse_connection(text, read_file=read_named_file)
             if settings.sasl_mechanism in TOKEN_MECHANISMS:
                 from sluice.cli.token_config import with_tokens
 
@@ -162,7 +162,3 @@ async def _find_own_cluster(kube: Kube, settings: ConnectionSettings) -> Key | N
     except ForbiddenError:
         return None
     return cluster if body is not None and is_address_of(body, settings.bootstrap_servers) else None
-
-
-def _read_text(path: Path | str) -> str:
-    return decode_text(Path(path).read_bytes())

@@ -1,8 +1,5 @@
 """Parses input lines into records. A line is plain text, or the JSON that ``topic tail -o json`` prints."""
 
-import codecs
-import json
-import re
 from base64 import b64decode
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -16,6 +13,7 @@ from sluice.plan.browse.enum_notation import describe_other_meaning
 from sluice.plan.browse.hex_notation import format_hex, looks_like_hex, parse_word
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_keys import are_bytes
+from sluice.plan.browse.text_decoding import NotTextError, TextDecoder
 from sluice.plan.browse.value_notation import export_value, format_json, restore_types
 from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
@@ -32,8 +30,6 @@ _FIELDS: Final = {"partition", "offset", "time", "timestamp", "headers", "deadLe
 _SHAPE: Final = (
     '--input json expects one record on each line, such as {"key": "a", "value": "b"}, as topic tail -o json prints'
 )
-_MISREAD: Final = re.compile(r"[\0\ud800-\udfff]")
-"""Characters that come of reading bytes in another encoding than theirs."""
 _NOT_TEXT: Final = "the input isn't valid UTF-8: save it in that encoding, or specify bytes with --input json"
 
 
@@ -57,26 +53,29 @@ class NewRecord:
 
 
 class LineSplitter:
-    """Splits a stream into lines. It may be UTF-8, UTF-16 or UTF-32, and have a byte-order mark and CRLF."""
+    """Splits a stream into lines, which end with LF or CRLF."""
 
     def __init__(self) -> None:
-        self._decoder: codecs.IncrementalDecoder | None = None
-        self._head, self._rest, self._count = b"", "", 0
+        self._decoder = TextDecoder()
+        self._rest = ""
+        self._count = 0
 
     def split(self, chunk: bytes) -> Iterator[tuple[int, str]]:
         """The lines that a chunk completes, with their numbers. An empty chunk is the end. Raises InputLineError."""
-        is_last = not chunk
-        if self._decoder is None:
-            self._head += chunk
-            if not is_last and not _shows_encoding(self._head):
-                return
-            self._decoder = _make_decoder(self._head)
-            chunk = self._head
         try:
-            text = self._rest + self._decoder.decode(chunk, is_last)
-        except UnicodeError:
-            raise InputLineError(self._count + 1, _NOT_TEXT) from None
-        *lines, self._rest = text.split("\n")
+            text = self._decoder.decode(chunk, is_last=not chunk)
+        except NotTextError as error:
+            # In unmarked UTF-16, the first zero can be the second half of the line feed that ends the first line.
+            before = error.before
+            is_in_first_line = error.is_zero and not self._count and before.find("\n") == len(before) - 1
+            if not is_in_first_line:
+                yield from self._split_text(before, is_last=False)
+            solution = "save the input in UTF-8, or specify bytes with --input json"
+            raise InputLineError(self._count + 1, f"it {error}: {solution}") from None
+        yield from self._split_text(text, is_last=not chunk)
+
+    def _split_text(self, text: str, *, is_last: bool) -> Iterator[tuple[int, str]]:
+        *lines, self._rest = (self._rest + text).split("\n")
         if is_last and self._rest:
             lines.append(self._rest)
         for line in lines:
@@ -84,8 +83,6 @@ class LineSplitter:
             line = line.removesuffix("\r").removeprefix("\ufeff")  # files that were joined have several marks
             if "\r" in line:
                 raise InputLineError(self._count, "it contains a carriage return: end each line with LF or CRLF")
-            if _MISREAD.search(line):
-                raise InputLineError(self._count, _NOT_TEXT)
             yield self._count, line
         if len(self._rest) > _LONGEST_LINE:
             raise InputLineError(self._count + 1, "it is longer than 32Mi: put each record into a line of its own")
@@ -268,18 +265,6 @@ def _encode_key(text: str, finder: VersionFinder, enums: Mapping[str, str]) -> b
             with suppress(MisfitError):
                 return encode_by_schema(format_json(text), finder)
         raise
-
-
-def _shows_encoding(head: bytes) -> bool:
-    """Whether the first bytes are enough to detect the encoding: four bytes, or a short line without a zero byte."""
-    return len(head) >= 4 or (len(head) > 1 and b"\n" in head and b"\0" not in head)
-
-
-def _make_decoder(head: bytes) -> codecs.IncrementalDecoder:
-    encoding = json.detect_encoding(head)
-    # Invalid bytes become surrogates, which fail in their own line.
-    errors = "surrogateescape" if encoding.startswith("utf-8") else "surrogatepass"
-    return codecs.getincrementaldecoder(encoding)(errors)
 
 
 def _is_unsigned_long(number: object) -> bool:

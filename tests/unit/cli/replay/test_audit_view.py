@@ -18,7 +18,7 @@ from sluice.cli.replay.audit_and_report import (
     keep_replay_facts,
     timeline,
 )
-from sluice.cli.text_files import decode_text
+from sluice.cli.text_files import read_named_file
 from sluice.kafka.errors import KafkaError
 
 ENDED = {"fact": "Completed", "at": "3", "message": "all is there", "records": 1200, "bytes": 5}
@@ -153,7 +153,7 @@ def test_a_file_may_have_the_other_spellings_of_librdkafka_and_name_further_file
     (tmp_path / "ca.crt").write_text("CA")
     config = {"metadata.broker.list": "a:1, b:2", "security.protocol": "sasl_ssl", "sasl.mechanisms": "PLAIN"}
     text = json.dumps(config | {"ssl.ca.location": str(tmp_path / "ca.crt")})
-    found = parse_connection(text, read_file=lambda path: decode_text(Path(path).read_bytes()))
+    found = parse_connection(text, read_file=read_named_file)
     assert (found.bootstrap_servers, found.sasl_mechanism, found.ca_pem) == (("a:1", "b:2"), "PLAIN", "CA")
     assert parse_connection(text).ca_pem is None, "a Secret can't have files of this machine read"
 

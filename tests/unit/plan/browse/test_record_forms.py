@@ -210,10 +210,12 @@ def test_a_key_ends_at_the_first_separator_and_a_line_needs_one():
         parse("abc", flags=InputFlags(separator=":"))
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize(
+    ("mark", "encoding"), [("", "utf-8"), ("\ufeff", "utf-8"), ("\ufeff", "utf-16-le"), ("\ufeff", "utf-16-be")]
+)
 @pytest.mark.parametrize("size", [1, 3, 100])
-def test_lines_are_the_same_however_they_are_saved_and_arrive(encoding, size):
-    data, splitter = "aé\r\n\n😀\u2028b\nlast".encode(encoding), LineSplitter()
+def test_lines_are_the_same_however_they_are_saved_and_arrive(mark, encoding, size):
+    data, splitter = f"{mark}aé\r\n\n😀\u2028b\nlast".encode(encoding), LineSplitter()
     chunks = [data[at : at + size] for at in range(0, len(data), size)]
     lines = [line for chunk in (*chunks, b"") for line in splitter.split(chunk)]
     assert lines == [(1, "aé"), (2, ""), (3, "😀\u2028b"), (4, "last")]
@@ -223,18 +225,35 @@ def test_a_short_first_line_is_not_kept_waiting():
     assert list(LineSplitter().split(b"a\n")) == [(1, "a")]
 
 
+def test_a_short_first_line_that_arrives_byte_by_byte_is_not_kept_waiting():
+    splitter = LineSplitter()
+
+    lines = [line for chunk in (b"a", b"\n") for line in splitter.split(chunk)]
+
+    assert lines == [(1, "a")]
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32", "utf-32-le", "utf-32-be"])
+@pytest.mark.parametrize("word", ["order", "заказ", "中"])
+def test_utf_32_and_unmarked_utf_16_are_refused_before_any_record(encoding, word):
+    lines = LineSplitter().split(f"{word}\n{word}\n".encode(encoding))
+
+    with pytest.raises(InputLineError, match=r"line 1: it contains a zero byte.*save the input in UTF-8"):
+        next(lines)
+
+
 @pytest.mark.parametrize(
     ("second", "problem"),
     [
         ("café\n".encode("latin-1"), "isn't valid UTF-8"),
-        ("appended\n".encode("utf-16-le"), "isn't valid UTF-8"),
+        ("appended\n".encode("utf-16-le"), "contains a zero byte"),
         (b"one\rtwo\r", "contains a carriage return"),
     ],
 )
 def test_a_line_that_would_be_misread_is_refused_after_those_before_it(second, problem):
     lines = LineSplitter().split(b"fine\n" + second + b"\n")
     assert next(lines) == (1, "fine")
-    with pytest.raises(InputLineError, match=f"line 2: (it|the input) {problem}"):
+    with pytest.raises(InputLineError, match=f"line 2: it {problem}"):
         next(lines)
 
 

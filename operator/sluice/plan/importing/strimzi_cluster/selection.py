@@ -115,7 +115,7 @@ def _choose_name(kafkas: Sequence[Body], chosen: str | None, report: Conversion)
     names = sorted({_read_name(kafka) for kafka in kafkas})
     if not names:
         missing = "the input contains no Kafka object. Add it, or leave out --with-cluster"
-        raise UnconvertibleError("\n".join([missing, *report.left_out]))
+        raise UnconvertibleError(". ".join([missing, *report.left_out]))
     if chosen is None and len(names) > 1:
         raise UnconvertibleError(
             f"the input contains several Kafka clusters ({', '.join(names)}). Convert one at a time, for example with"
