@@ -22,7 +22,7 @@ from sluice.plan.records.offset_at_time import TimeBounds
 from sluice.plan.replay import range_parsing
 from sluice.plan.replay.planning import range as planned
 from sluice.plan.text import name_items
-from sluice.plan.times import format_rfc3339, guess_time
+from sluice.plan.times import format_rfc3339, guess_time, round_to_ms_or_none
 from sluice.plan.warnings.start_warnings import warn_of_deleted_start, warn_of_undated_range
 
 _Spans = Mapping[TopicPartition, PartitionSpan]
@@ -83,8 +83,8 @@ async def narrow_range(
     in_kafka = {TopicPartition(topic, span.partition): span for span in whole.spans}
     asked = {place: planned.resolve_range(request.model, place, now, snapshots) for place in in_kafka}
     since, until = _require_ordered_times(request, asked.values())
-    from_ms = _to_milliseconds(since)
-    to_ms = _to_milliseconds(until)
+    from_ms = round_to_ms_or_none(since)
+    to_ms = round_to_ms_or_none(until)
 
     finder = _OffsetFinder(brokers, in_kafka, asked)
     starts = await finder.find_starts(from_ms)
@@ -159,10 +159,6 @@ def _check_range(chosen: Range, topic: str, topic_id: str, size: int, snapshots:
     )
     if refusal:
         raise BrowseError(refusal)
-
-
-def _to_milliseconds(time: datetime | None) -> int | None:
-    return None if time is None else round(time.timestamp() * 1000)
 
 
 class _OffsetFinder:

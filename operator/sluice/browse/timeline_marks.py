@@ -18,6 +18,7 @@ from sluice.plan.browse.user_acls import KafkaPermission
 from sluice.plan.group.snapshot import snapshot_cause, snapshot_time
 from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
 from sluice.plan.text import format_count, name_items
+from sluice.plan.times import truncate_to_ms
 
 if TYPE_CHECKING:
     from sluice.kafka.admin.client import KafkaAdmin
@@ -188,7 +189,7 @@ class MarkSources:
         """Marks of the snapshots that only ConsumerGroups' statuses tell."""
         names = [name for status in self._list_statuses() for name in status.get("snapshots", {}).get("kept", ())]
         return [
-            placer.place("snapshot", name, "taken at this time", [int(snapshot_time(name).timestamp() * 1000)])
+            placer.place("snapshot", name, "taken at this time", [truncate_to_ms(snapshot_time(name))])
             for name in names
             if name not in placed and snapshot_cause(name) is not None
         ]

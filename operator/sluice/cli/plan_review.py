@@ -17,6 +17,7 @@ from sluice.kube.errors import ConflictError
 from sluice.plan.approval.approvers import ApprovalVerb
 from sluice.plan.approval.plan_description import PlanDescription, PlanFact
 from sluice.plan.browse.terminal_escaping import escape_controls
+from sluice.plan.times import format_time
 
 _MOST_ATTEMPTS: Final = 5
 """Attempts to annotate an object whose status keeps changing, as a standby's does every few seconds."""
@@ -129,4 +130,4 @@ def approval_annotation(annotations: Mapping[str, str], plan_hash: str | None, r
 
 def make_reason_unique(reason: str, before: str | None, now: datetime) -> str:
     """Add the time to a break-glass reason that equals the one ``before``: an unchanged annotation has no effect."""
-    return reason if reason != before else f"{reason} (again, {now:%Y-%m-%dT%H:%M:%SZ})"
+    return reason if reason != before else f"{reason} (again, {format_time(now)})"

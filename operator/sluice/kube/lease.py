@@ -16,6 +16,7 @@ from typing import Any, Final
 from sluice.api.body import spec_of
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError, ConflictError, KubeError, NotFoundError
+from sluice.plan.times import format_micro_time
 
 _LOG = logging.getLogger(__name__)
 _API_VERSION: Final = "coordination.k8s.io/v1"
@@ -193,4 +194,4 @@ class Elector:
 
 def _now() -> str:
     """Now, as a ``MicroTime``."""
-    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return format_micro_time(datetime.now(UTC))

@@ -12,6 +12,7 @@ from cachetools import FIFOCache, LRUCache
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Resource
 from sluice.api.reasons import Reason
+from sluice.plan.times import format_micro_time
 
 _LOG = logging.getLogger(__name__)
 _REPEAT_AFTER: Final = 600.0
@@ -111,7 +112,7 @@ class Events:
             "reason": reason,
             "note": message.encode()[:_MESSAGE_LIMIT].decode(errors="ignore"),
             "action": action,
-            "eventTime": time.strftime("%Y-%m-%dT%H:%M:%S.%fZ"),
+            "eventTime": format_micro_time(time),
             "reportingController": "sluice.dev/operator",
             "reportingInstance": self._instance[:128],
             "regarding": {

@@ -1,6 +1,6 @@
-"""Formats times and durations for Kafka and for people, and recognizes numbers that are probably meant as times."""
+"""Formats, parses and converts times and durations, and recognizes numbers that are probably meant as times."""
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Final
 
 FIRST_TIME: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -19,6 +19,39 @@ _EPOCH_UNITS: Final = (1, 10**3, 10**6, 10**9)
 def format_time(time: datetime) -> str:
     """A time in UTC as Kubernetes writes it."""
     return time.strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def format_micro_time(time: datetime) -> str:
+    """A time in UTC as Kubernetes writes a ``MicroTime``."""
+    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
+def parse_zoned_time(text: str, default_zone: tzinfo | None = None) -> datetime | None:
+    """Parse a time in ISO 8601. None if it is invalid, or if it has no time zone and there is no ``default_zone``."""
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:
+        return None
+    zone = time.tzinfo or default_zone
+    return None if zone is None else time.replace(tzinfo=zone)
+
+
+def truncate_to_ms(time: datetime) -> int:
+    """Convert a time to Unix milliseconds, and drop the fraction, as a clock does."""
+    return int(time.timestamp() * 1000)
+
+
+def round_to_ms(time: datetime) -> int:
+    """Convert a time to the nearest Unix millisecond, as the bounds of replays and searches need it.
+
+    The result can be 1 ms above that of `truncate_to_ms`, so exchanging the two changes which records a range selects.
+    """
+    return round(time.timestamp() * 1000)
+
+
+def round_to_ms_or_none(time: datetime | None) -> int | None:
+    """Like `round_to_ms`, for a bound that may be absent."""
+    return None if time is None else round_to_ms(time)
 
 
 def to_utc(time: datetime) -> datetime:

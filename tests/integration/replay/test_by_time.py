@@ -18,7 +18,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.records.offset_at_time import TimeStart
 from sluice.plan.replay.planning.frozen_plan import plan_replay
-from sluice.plan.replay.planning.plan_input import milliseconds
+from sluice.plan.times import round_to_ms
 
 FEBRUARY = datetime(2013, 2, 1, tzinfo=UTC)
 MARCH = datetime(2013, 3, 1, tzinfo=UTC)
@@ -30,7 +30,7 @@ def write(kafka: KafkaCluster, topic: str, times: Iterable[datetime], *, togethe
     client = producer(kafka, **{"batch.num.messages": together, "max.in.flight.requests.per.connection": 1})
     for number, time in enumerate(times):
         value = str(number).encode().ljust(size)
-        client.produce(topic, value=value, partition=0, timestamp=milliseconds(time))
+        client.produce(topic, value=value, partition=0, timestamp=round_to_ms(time))
         client.poll(0)
     assert client.flush(PATIENCE) == 0
 
@@ -43,7 +43,7 @@ def write_by_day(kafka: KafkaCluster, topic: str, start: datetime, days: int) ->
         if hour % 24 == 0:
             client.begin_transaction()
         time = start + timedelta(hours=hour)
-        client.produce(topic, value=str(hour).encode(), partition=0, timestamp=milliseconds(time))
+        client.produce(topic, value=str(hour).encode(), partition=0, timestamp=round_to_ms(time))
         if hour % 24 == 23:
             client.commit_transaction(30)
 
@@ -83,8 +83,8 @@ def replayed(
         source,
         target,
         ranges={0: (partition.start, partition.end)},
-        from_ms=milliseconds(start),
-        to_ms=milliseconds(end),
+        from_ms=round_to_ms(start),
+        to_ms=round_to_ms(end),
     )
     if partition.start < partition.end:
         code, summary = replay.run()
@@ -99,7 +99,7 @@ def test_a_range_of_ten_days_is_copied_completely_from_a_topic_written_in_transa
     write_by_day(kafka, source, FEBRUARY, 28)
     start, end = FEBRUARY + timedelta(days=9), FEBRUARY + timedelta(days=19)
     partition, seen = replayed(kafka, tmp_path, source, start, end)
-    assert seen == [milliseconds(start + timedelta(hours=hour)) for hour in range(240)]
+    assert seen == [round_to_ms(start + timedelta(hours=hour)) for hour in range(240)]
     assert partition.unread_from is None
 
 
@@ -110,7 +110,7 @@ def test_a_record_with_a_later_timestamp_hides_none_of_the_older_records_that_fo
     times = [FEBRUARY + timedelta(hours=number) for number in range(100)]
     write(kafka, source, [TODAY, *times])
     _, seen = replayed(kafka, tmp_path, source, FEBRUARY, MARCH)
-    assert seen == [milliseconds(time) for time in times]
+    assert seen == [round_to_ms(time) for time in times]
 
 
 def test_a_large_ordered_topic_is_read_only_slightly_past_the_range_and_the_plan_reports_this(
@@ -134,7 +134,7 @@ def test_a_group_starts_at_the_first_record_of_a_time_and_not_at_a_marker(kafka:
 
     async def start(admin: KafkaAdmin, time: datetime) -> TimeStart:
         topics = await admin.describe_topics([source])
-        return (await starts_by_time(admin, milliseconds(time), await admin.latest_offsets([place]), topics))[place]
+        return (await starts_by_time(admin, round_to_ms(time), await admin.latest_offsets([place]), topics))[place]
 
     async def starts(admin: KafkaAdmin) -> list[TimeStart]:
         return [

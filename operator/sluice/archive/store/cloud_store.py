@@ -43,6 +43,7 @@ from sluice.archive.store.interface import (
 from sluice.archive.store.s3_versions import ObjectVersion, find_versions, list_keys
 from sluice.archive.store.upload_deadlines import RESPONSE_SECONDS, get_upload_deadlines
 from sluice.concurrent_tasks import run_concurrently
+from sluice.plan.times import format_time, truncate_to_ms
 from sluice.proxies import proxy_for
 
 RETRIES = 3
@@ -310,7 +311,7 @@ class VersionedS3Store(CloudStore):
             return self._upload_client
         until = max(locked_until, self.lock.compute_end(self._clock()))
         if until != self._locking[0]:  # obstore's headers are fixed for each client.
-            date = f"{_to_date(until):%Y-%m-%dT%H:%M:%SZ}"
+            date = format_time(_to_date(until))
             headers = build_upload_headers(self.settings, lock_mode=self.lock.mode, locked_until=date)
             self._locking = (until, self._build_client(headers))
         return self._locking[1]
@@ -514,7 +515,7 @@ class VersionedS3Store(CloudStore):
                 f"read the lock of {name}", lambda boto: boto.get_object_retention(**place), absent
             )
         lock = (answer or {}).get("Retention", {})
-        return lock.get("Mode"), int(lock["RetainUntilDate"].timestamp() * 1000) if "RetainUntilDate" in lock else None
+        return lock.get("Mode"), truncate_to_ms(lock["RetainUntilDate"]) if "RetainUntilDate" in lock else None
 
     async def locked_until(self, name: str, mode: str | None = None) -> int | None:
         """The end of the lock of an object's first version, if that lock has this mode."""

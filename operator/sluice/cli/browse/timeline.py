@@ -19,6 +19,7 @@ from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.browse.timeline import TopicTimeline, format_edge
 from sluice.plan.replay.range_parsing import UnknownBoundError, parse_copy_bound, suggest_bound
+from sluice.plan.times import round_to_ms
 
 _FORMS = "write 2026-11-01T14:00Z, a date, a duration ago (90m, 6h, 7d), or an epoch time as time:1793541600"
 _BUCKETS = 100
@@ -81,7 +82,7 @@ def _parse_range(start: str | None, end: str | None) -> tuple[int | None, int | 
     if since is not None and until is not None and since >= until:
         fail(f"--from {start} isn't earlier than --to {end}: choose an earlier start or a later end", 2)
     if end is None and start is not None and re.match(DURATION, start):  # silence up to now is worth seeing
-        until = round(now.timestamp() * 1000) + 1
+        until = round_to_ms(now) + 1
     return since, until
 
 
@@ -95,9 +96,9 @@ def _parse_time(flag: str, text: str | None, edge: str, now: datetime) -> int | 
     except ValueError as error:
         fail(escape_controls(str(error)), 2)
     if "ago" in bound:
-        return round(now.timestamp() * 1000) - milliseconds(bound["ago"])
+        return round_to_ms(now) - milliseconds(bound["ago"])
     if "time" in bound:
-        return round(datetime.fromisoformat(bound["time"]).timestamp() * 1000)
+        return round_to_ms(datetime.fromisoformat(bound["time"]))
     if "at" not in bound:
         fail(f"{flag} {escape_controls(text)} is an offset or a snapshot, but a timeline needs a time: {_FORMS}", 2)
     return None

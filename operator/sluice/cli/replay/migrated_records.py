@@ -24,9 +24,9 @@ from sluice.engine.replay.planning.estimate import build_trial_rules
 from sluice.plan.browse.user_choice import KafkaAction
 from sluice.plan.replay.planning.estimate import spread_samples
 from sluice.plan.replay.planning.frozen_plan import topic_plans
-from sluice.plan.replay.planning.plan_input import milliseconds_or_none
 from sluice.plan.replay.planning.schema_conversion import map_versions
 from sluice.plan.replay.planning.target import destination_cluster
+from sluice.plan.times import round_to_ms_or_none
 from sluice.schema.record_schema_version_lookup import list_earlier_states
 from sluice.schema.schema import Schema, Schemas
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, run_trial
@@ -110,8 +110,8 @@ async def _read_samples(
         span = PartitionSpan(
             sampled.partition, sampled.start + distance_from_start, sampled.start + distance_from_start + 1
         )
-        from_ms = milliseconds_or_none(sampled.from_time or plan.from_time)
-        to_ms = milliseconds_or_none(sampled.to_time or plan.to_time)
+        from_ms = round_to_ms_or_none(sampled.from_time or plan.from_time)
+        to_ms = round_to_ms_or_none(sampled.to_time or plan.to_time)
         async with aclosing(read_batches(session, planned.source, [span], topic_id=planned.source_id)) as parts:
             batches += [
                 DryRunBatch(

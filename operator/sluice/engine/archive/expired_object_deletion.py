@@ -19,7 +19,7 @@ from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.archive.expiry import EXPIRY_EVERY, add_days, find_keep_in_force, list_days
 from sluice.plan.archive.health import read_time
-from sluice.plan.times import format_ms, format_time
+from sluice.plan.times import format_ms, format_time, truncate_to_ms
 
 SECONDS: Final = 10.0
 """A pass begins no further batch after this time."""
@@ -181,7 +181,7 @@ async def _continue(deletion: _Deletion, requests: AsyncGenerator[int | None]) -
 
 def _read_days(stored: Sequence[CleanedDays]) -> dict[str, CleanedDay]:
     return {
-        day: CleanedDay(days.cause, int(days.locked_until.timestamp() * 1000) if days.locked_until else 0)
+        day: CleanedDay(days.cause, truncate_to_ms(days.locked_until) if days.locked_until else 0)
         for days in stored
         for day in list_days(days.first_day, days.last_day)
     }

@@ -43,7 +43,7 @@ from sluice.plan.archive.locks import (
     plan_shorter_locks,
 )
 from sluice.plan.text import name_items
-from sluice.plan.times import format_time
+from sluice.plan.times import format_time, truncate_to_ms
 
 SECONDS: Final = 10.0
 """A pass begins no further batch after this time."""
@@ -122,7 +122,7 @@ class LockStep(ReportingStep[Archive, ArchiveScan]):
         findings = await self._look(scan, shorter_locks)
         staying = findings.staying
         locks = _plan_locks(scan, staying, shorter_locks, now)
-        commits_until_ms = _to_ms(find_latest_end(locks.commits)) if locks.commits else 0
+        commits_until_ms = truncate_to_ms(find_latest_end(locks.commits)) if locks.commits else 0
         if staying is not None:
             await _record_extension(scan, staying, commits_until_ms)
         if findings.keyrings_until != commits_until_ms:
@@ -154,17 +154,13 @@ class LockStep(ReportingStep[Archive, ArchiveScan]):
         versions = sorted((body["metadata"]["uid"], body["metadata"]["resourceVersion"]) for body in holds)
         catalog = scan.repository.catalog
         newest_commit = None
-        if holds and catalog.head is not None and shorter is not None and now <= _to_ms(shorter.written_until):
+        if holds and catalog.head is not None and shorter is not None and now <= truncate_to_ms(shorter.written_until):
             newest_commit = catalog.head.number  # the writer may still be storing commits without a lock
         inputs = archive.uid, archive.generation, now // HOUR_MS, catalog.amendments.count, versions, newest_commit
         known = self._findings.get(archive.key)
         if known is None or known.state != inputs:
             known = self._findings[archive.key] = _Findings(inputs, await _find_staying(scan, shorter, now))
         return known
-
-
-def _to_ms(time: datetime) -> int:
-    return int(time.timestamp() * 1000)
 
 
 def _name_bucket(archive: Archive) -> str:
@@ -241,7 +237,7 @@ async def _find_ending_locks(
 
     Without ``shorter``, every commit counts as locked for ``keep``. ``now`` is in milliseconds.
     """
-    due_up_to_ms = _to_ms(find_due_time(keep, shorter, read_time(now)))
+    due_up_to_ms = truncate_to_ms(find_due_time(keep, shorter, read_time(now)))
     last_commit = await find_last_commit_to_lock(catalog, due_up_to_ms, now)
     if last_commit is None:
         return None
@@ -272,7 +268,7 @@ def _plan_locks(
 
     # The amendments have to remain locked for as long as any commit is.
     lock = scan.repository.store.lock
-    new_locks_end_ms = lock.compute_end(_to_ms(now)) if lock else _to_ms(now)
+    new_locks_end_ms = lock.compute_end(truncate_to_ms(now)) if lock else truncate_to_ms(now)
     needed = read_time(new_locks_end_ms) + _MARGIN
     if commits:
         needed = max(needed, find_latest_end(commits))
@@ -330,7 +326,7 @@ async def _work_off(
     """
     order = choose_order(locked, first, last)
     while order is not None:
-        batch = await lock(order.first, order.last, _to_ms(order.until))
+        batch = await lock(order.first, order.last, truncate_to_ms(order.until))
         if batch.damaged:
             message = (
                 f"Sluice can't extend the locks of {name_items('object', batch.damaged)}, or of the objects that they"
@@ -352,14 +348,14 @@ async def _explain_lapse(scan: ArchiveScan, locks: ArchiveLocks, staying: _Stayi
     ``count`` is the number of the archive's amendments, which must all be locked.
     """
     soon = scan.context.archives.read_clock_ms() + HOUR_MS
-    if locks.amendments.last < count or _to_ms(locks.amendments.until) <= soon:
+    if locks.amendments.last < count or truncate_to_ms(locks.amendments.until) <= soon:
         return (
             "the object locks of the archive's amendments, which are needed to read any record, may have expired."
             f" {_CATCHING_UP}"
         )
     if locks.commits is None or staying is None:
         return ""
-    is_behind = _to_ms(locks.commits.until) <= soon
+    is_behind = truncate_to_ms(locks.commits.until) <= soon
     next_commit = max(staying.first, locks.commits.last + 1)
     if not is_behind and next_commit <= staying.last:
         # This is the oldest commit whose lock hasn't been extended yet. It has only the lock that it was written with.
@@ -368,7 +364,7 @@ async def _explain_lapse(scan: ArchiveScan, locks: ArchiveLocks, staying: _Stayi
         except DamagedArchiveError:  # The next batch reports it.
             written_ms = 0
         lock_ms = milliseconds(find_keep_in_force(scan.archive))
-        if locks.shorter is not None and written_ms <= _to_ms(locks.shorter.written_until):
+        if locks.shorter is not None and written_ms <= truncate_to_ms(locks.shorter.written_until):
             lock_ms = min(lock_ms, milliseconds(locks.shorter.keep))
         is_behind = written_ms + lock_ms <= soon
     if not is_behind:

@@ -44,6 +44,7 @@ from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, t
 from sluice.observability.tracing import note_change
 from sluice.plan.erasure.key_search import KeySearch, ReplicaSpan, split_schema_id
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.times import truncate_to_ms
 from sluice.schema.framing import KEY_HEADER
 
 _FETCH_BYTES: Final = 1024 * 1024
@@ -168,7 +169,7 @@ class ErasureReader:
         Raises:
             KafkaError: some tombstones may be written, and others not.
         """
-        now_ms = int(self._context.clock().timestamp() * 1000)
+        now_ms = truncate_to_ms(self._context.clock())
         batch = write_batch([Record(at, now_ms, _build_tombstone(*pair)) for at, pair in enumerate(keys.items())])
         written = []
         async with self._connect(topic, "writing to") as cluster:

@@ -55,6 +55,7 @@ from sluice.plan.erasure.refusal import (
 )
 from sluice.plan.erasure.steps import ROLL_AFTER, ErasureStep, RecordAhead, next_erasure_step, poll_interval
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.times import truncate_to_ms
 
 _APPROVAL_SECONDS: Final = 60.0
 """Poll interval while approval is awaited. An approval wakes the Erasure at once, a Topic's new policy doesn't."""
@@ -369,7 +370,7 @@ class ErasureRun:
         key. Return the latest of these records, or None.
         """
         places = {TopicPartition(self._name, search.span.partition) for search in remaining}
-        too_late = int((self._compaction.rolled_at or self._now).timestamp() * 1000) - ROLL_MS
+        too_late = truncate_to_ms(self._compaction.rolled_at or self._now) - ROLL_MS
         first_late = (
             await self.admin.each_offset(dict.fromkeys(places, too_late), topics={self._name: self.topic})
         ).found

@@ -24,6 +24,7 @@ from sluice.plan.group.lag import UNKNOWN, Lag, PartitionEnds
 from sluice.plan.group.offset_times import OffsetRun, Timeline
 from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.times import truncate_to_ms
 
 RUN_MS: Final = 1_000
 """Records whose times lie within this are one run."""
@@ -200,7 +201,7 @@ class LagMeter:
             regular: whether this is the scan that comes every 15 seconds.
             whole: whether these are all groups of the cluster.
         """
-        now_ms = int(now.timestamp() * 1000)
+        now_ms = truncate_to_ms(now)
         names = {name for group_topics in topics.values() for name in group_topics}
         partitions = await self._collect_positions(cache, names, topics, committed)
         await self._read_ends(admin, cache, partitions)
@@ -240,7 +241,7 @@ class LagMeter:
         return {place: partition for name in sorted(by_topic) for place, partition in by_topic[name]}
 
     def _now_ms(self) -> int:
-        return int(self._context.clock().timestamp() * 1000)
+        return truncate_to_ms(self._context.clock())
 
     def _prepare_partitions(self, name: str, cache: ScanCache) -> list[tuple[TopicPartition, _Partition]]:
         """The partitions of a topic, prepared for a scan."""

@@ -38,7 +38,7 @@ from sluice.plan.group.start_positions import (
 from sluice.plan.kafka_types import GroupDescription, TopicDescription, TopicPartition
 from sluice.plan.read_only import is_read_only
 from sluice.plan.records.offset_at_time import list_deleted_records
-from sluice.plan.replay.planning.plan_input import milliseconds
+from sluice.plan.times import round_to_ms
 from sluice.plan.warnings.start_warnings import warn_of_group_starts
 from sluice.plan.warnings.warning_codes import list_texts
 
@@ -192,7 +192,7 @@ class GroupStarts:
         if plan.at_time and time is not None:
             # Before the times: a record that comes meanwhile is later than them, and must not be missed.
             ends = await admin.latest_offsets(sorted(plan.at_time), topics)
-            starts = await starts_by_time(admin, milliseconds(time), ends, topics)
+            starts = await starts_by_time(admin, round_to_ms(time), ends, topics)
             offsets |= {place: ends[place] if at.offset is None else at.offset for place, at in starts.items()}
             archive = await find_archive_with(self._context, self._cluster.key, topics, list_deleted_records(starts))
             if warnings := warn_of_group_starts(starts, time, archive):

@@ -18,10 +18,10 @@ from sluice.engine.workers.listener_choice import AccessRoutes
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.gaps import read_gaps
-from sluice.plan.replay.planning.plan_input import milliseconds_or_none
 from sluice.plan.replay.planning.selection import replay_mark
 from sluice.plan.replay.planning.target import map_partitions, origin_prefix, position_topics
 from sluice.plan.replay.planning.topics import dead_letter_topic, watched_group
+from sluice.plan.times import round_to_ms_or_none
 from sluice.schema.schema import NO_SCHEMAS, Schemas
 from sluice.worker.assignment import Assignment, Partitioning, Slice, TopicRoute, WorkerLimits
 from sluice.worker.pace.original_timing import Rhythm
@@ -79,8 +79,8 @@ def build_assignment(
         transactional_id_prefix=run,
         routes=_build_topics(job, plan, limits, schemas),
         slices=tuple(_build_slice(numbers[p.place[0]], p, shards[p.place]) for p in plan.partitions),
-        from_ms=milliseconds_or_none(plan.from_time),
-        to_ms=milliseconds_or_none(plan.to_time),
+        from_ms=round_to_ms_or_none(plan.from_time),
+        to_ms=round_to_ms_or_none(plan.to_time),
         limits=WorkerLimits(buffer_bytes=_NARROW_BYTES)
         if job.spec.ordering is Ordering.SKIP_SUPERSEDED
         else WorkerLimits(),
@@ -146,7 +146,7 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
             origin_id=destination.origin_id,
             partitioner=declared.get(destination.target),
             by_key=bool(destination.by_key),
-            restored_ms=milliseconds_or_none(destination.restored_at),
+            restored_ms=round_to_ms_or_none(destination.restored_at),
         )
         for destination in plan.destinations or ()
     )
@@ -154,7 +154,7 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
 
 
 def _build_slice(topic: int, p: PartitionRange, shard: int) -> Slice:
-    from_ms, to_ms = milliseconds_or_none(p.from_time), milliseconds_or_none(p.to_time)
+    from_ms, to_ms = round_to_ms_or_none(p.from_time), round_to_ms_or_none(p.to_time)
     return Slice(
         topic=topic, partition=p.partition, start=p.start, end=p.end, shard=shard, from_ms=from_ms, to_ms=to_ms
     )

@@ -26,6 +26,7 @@ from sluice.plan.restore.inherited_defaults import (
 )
 from sluice.plan.restore.revocation_and_hold_acls import list_held_topics
 from sluice.plan.text import name_items
+from sluice.plan.times import truncate_to_ms
 
 _TRIAL_TOPIC: Final = f"{RECORD_TOPIC}-trial"
 
@@ -190,7 +191,7 @@ async def apply_final_settings(
 
     after = await admin.describe_topic_configs({topic.name: list(targets.NEEDED) for topic in topics})
     effective = {name: _find_effective_settings(name, config, changes.get(name, {})) for name, config in after.items()}
-    now_ms = int(current.context.clock().timestamp() * 1000)
+    now_ms = truncate_to_ms(current.context.clock())
     of_clients = {topic.name: topic.config for topic in topics if not topic.is_journal}
     return [
         *targets.warn_of_settings(topics, replicas, refused),

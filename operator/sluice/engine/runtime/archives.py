@@ -25,6 +25,7 @@ from sluice.archive.store.interface import BucketAddress, BucketLock, ObjectStor
 from sluice.engine.runtime.errors import WaitingError
 from sluice.plan.archive.bucket_urls import may_get_identity
 from sluice.plan.archive.expiry import find_keep_in_force
+from sluice.plan.times import truncate_to_ms
 
 if TYPE_CHECKING:
     from sluice.engine.runtime.reconciler import Context
@@ -163,7 +164,7 @@ class OpenArchives:
 
     def read_clock_ms(self) -> int:
         """The operator's time, as archives store it."""
-        return int(self._context.clock().timestamp() * 1000)
+        return truncate_to_ms(self._context.clock())
 
     async def open(self, archive: Archive, damaged: Iterable[str] = (), *, thorough: bool = True) -> ArchiveRepository:
         """Return the archive in the bucket, with a refreshed catalog. Don't keep it for the next reconciliation.

@@ -9,6 +9,7 @@ from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.overdue_records import describe_overdue_topics, find_overdue_topics, list_retention_cutoffs
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.text import describe_partitions, name_items
+from sluice.plan.times import truncate_to_ms
 
 
 async def warn_of_overdue_records(current: RestorePass, record: StandbyRecord, positions: Positions) -> list[str]:
@@ -17,7 +18,7 @@ async def warn_of_overdue_records(current: RestorePass, record: StandbyRecord, p
     A partition or a group that can't be read causes another warning, and doesn't prevent the failover.
     """
     admin = current.admin
-    now_ms = int(current.context.clock().timestamp() * 1000)
+    now_ms = truncate_to_ms(current.context.clock())
     cutoffs = list_retention_cutoffs(record.topics.values(), await read_own_defaults(admin), now_ms)
     if not cutoffs:
         return []

@@ -39,6 +39,7 @@ from sluice.plan.standby.status import describe_standby, warn_of_exempt_topics
 from sluice.plan.standby.tail import SKIPPED_TAIL, TailWatch, list_topics_without_tail
 from sluice.plan.standby.takeover import has_taken_over
 from sluice.plan.standby.topics import list_wanted_topics
+from sluice.plan.times import truncate_to_ms
 
 
 @dataclass(kw_only=True)
@@ -86,7 +87,7 @@ class KnownStandby:
         standby = self.recall_status(current).standby
         until = standby.complete_until if standby else None
         time = datetime.fromisoformat(until) if until else current.context.clock()
-        return replace(self.record.plan, point_ms=int(time.timestamp() * 1000))
+        return replace(self.record.plan, point_ms=truncate_to_ms(time))
 
     def recall_status(self, current: RestorePass) -> RestoreStatus:
         """The standby's last status, for a reconciliation that doesn't follow the archive."""

@@ -41,6 +41,7 @@ from sluice.plan.hold.held_topics import LOCKED
 from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
 from sluice.plan.problem import Problem
 from sluice.plan.settings.topic_plan import plan_with_constraints
+from sluice.plan.times import truncate_to_ms
 from sluice.plan.topic.applied_retention_tracking import is_retention_waiting
 from sluice.plan.topic.changes import TopicChanges, kafka_name
 from sluice.plan.topic.config_changes import managed_keys
@@ -339,7 +340,7 @@ async def _count(
     Two limits can apply: Kafka's own retention (``limit_ms``), and the age from which Sluice itself deletes records
     (``trim_ms``).
     """
-    now_ms = int(context.clock().timestamp() * 1000)
+    now_ms = truncate_to_ms(context.clock())
     topics = {name: topic for name, (topic, _) in shorter.items()}
     cuts = {name: topic_cuts for name, (_, topic_cuts) in shorter.items()}
     ends = await read_ends(admin, topics)

@@ -40,6 +40,7 @@ from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import allows_namespace, find_owners
 from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy
+from sluice.plan.times import truncate_to_ms
 from sluice.plan.topic.adoption import has_open_creation, topic_origin
 from sluice.plan.topic.changes import is_reserved, kafka_name
 from sluice.plan.topic.deletion import TopicInKafka, describe_foreign_topic, describe_used_topic, explain_kept_topic
@@ -241,7 +242,7 @@ async def _find_used_topics(
     deadlines = {topic.key: deletion.find_deletion_deadline(context, topic) for topic in topics}
     late = [topic for topic in topics if now > deadlines[topic.key]]
     times = {
-        TopicPartition(kafka_name(topic), partition.id): int(deadlines[topic.key].timestamp() * 1000)
+        TopicPartition(kafka_name(topic), partition.id): truncate_to_ms(deadlines[topic.key])
         for topic in late
         for partition in described[kafka_name(topic)].partitions
     }

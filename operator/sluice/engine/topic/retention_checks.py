@@ -36,6 +36,7 @@ from sluice.plan.hold.held_topics import FIND_HOLD, UNKNOWN_HOLD
 from sluice.plan.kafka_types import LogDir, TopicDescription, TopicPartition
 from sluice.plan.read_only import is_read_only
 from sluice.plan.standby.kept_topics import describe_copies_beyond_at_most
+from sluice.plan.times import truncate_to_ms
 from sluice.plan.topic import until_consumed
 from sluice.plan.topic.applied_retention_tracking import applied_retention, is_retention_waiting
 from sluice.plan.topic.changes import kafka_name
@@ -230,7 +231,7 @@ class RetentionWatcher:
     ) -> dict[str, Backlog]:
         """Read offsets, group positions and disk usage of the topics. An unreadable topic gets an Unknown condition."""
         topics = _descriptions_of(checks)
-        now_ms = int(now.timestamp() * 1000)
+        now_ms = truncate_to_ms(now)
         rules = {name: rule for name, check in checks.items() if (rule := check.retention.until_consumed_by)}
 
         # Even consumed records stay for the class's `keep`, so find the offsets up to which they are older than that.
@@ -359,7 +360,7 @@ async def _check_late_records(admin: KafkaAdmin, checks: _Checks, now: datetime)
     for name, check in checks.items():
         present_ends = [check.ends[place].end for place in sorted(check.ends)]
         if check.last is not None and check.last.ends != present_ends:
-            times[name] = int(late_record_cutoff(check.retention, check.last).timestamp() * 1000)
+            times[name] = truncate_to_ms(late_record_cutoff(check.retention, check.last))
     ends = {name: check.ends for name, check in checks.items()}
     older = await read_offsets_by_age(admin, times, ends, _descriptions_of(checks))
     dated = await read_first_dated(admin, {name: checks[name].described for name in older.found})

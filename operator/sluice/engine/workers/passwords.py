@@ -17,6 +17,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.workers import CREDENTIALS_SINCE
+from sluice.plan.times import parse_zoned_time
 from sluice.plan.user.acl_and_quota_changes import principal
 from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.plan.workers import access_warnings
@@ -52,12 +53,8 @@ def login_of(secret: Mapping[str, Any] | None) -> WorkerLogin | None:
     if not files.get("username") or not files.get("password"):
         return None
     text = metadata_of(secret or {}).get("annotations", {}).get(CREDENTIALS_SINCE) or ""
-    try:
-        since = datetime.fromisoformat(text)
-    except ValueError:
-        since = None
     # A time without a zone was written by somebody else.
-    return WorkerLogin(files["username"], files["password"], since if since and since.tzinfo else None)
+    return WorkerLogin(files["username"], files["password"], parse_zoned_time(text))
 
 
 async def ensure_worker_login(

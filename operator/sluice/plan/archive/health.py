@@ -11,7 +11,7 @@ from sluice.plan.archive.commits import WRITER_CLOCK, ArchiveCommit, Gap, GapCau
 from sluice.plan.archive.open_transaction_delays import list_overdue, name_partitions
 from sluice.plan.archive.topic_selection import ArchiveSelection
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.times import format_ms, format_time
+from sluice.plan.times import format_ms, format_time, truncate_to_ms
 
 _SILENCE: Final = timedelta(minutes=2)
 """Time without a commit after which a writer no longer counts as working, or as starting."""
@@ -60,7 +60,7 @@ def assess_writer(writer: ObservedWriter, late_after: timedelta, now: datetime) 
     """Reason and message of ``Ready``."""
     point = writer.point
     point_ms = point.time_ms if point else None
-    if skew := explain_clock_skew(writer.head, point_ms, _in_ms(now), is_writer_behind=writer.is_clock_behind):
+    if skew := explain_clock_skew(writer.head, point_ms, truncate_to_ms(now), is_writer_behind=writer.is_clock_behind):
         return Reason.CLOCK_SKEW, skew
     if writer.head is not None and point is not None and now - read_time(point.time_ms) < late_after:
         return _assess_held_back(writer.head, point, late_after, now)
@@ -102,7 +102,7 @@ def _assess_held_back(
     The archive is ready unless open transactions have kept records of some partitions out of it for too long. A point's
     ``tail`` contains the committed records behind open transactions, so only replays and standbys miss them then.
     """
-    if not (overdue := list_overdue(point, late_after // _MILLISECOND, _in_ms(now))):
+    if not (overdue := list_overdue(point, late_after // _MILLISECOND, truncate_to_ms(now))):
         return Reason.READY, ""
     causes = {place: head.stuck[place] for place in overdue if place in head.stuck}
     partitions = name_items("partition", name_partitions(point, overdue))
@@ -122,7 +122,7 @@ def find_stuck(writer: ObservedWriter, late_after: timedelta, now: datetime) -> 
     """The reasons why partitions don't advance, without transactions that restore points go around for now."""
     head, point, expected = writer.head, writer.point, {WRITER_CLOCK}
     if point is not None and now - read_time(point.time_ms) < late_after:
-        expected |= point.held_back.keys() - list_overdue(point, late_after // _MILLISECOND, _in_ms(now))
+        expected |= point.held_back.keys() - list_overdue(point, late_after // _MILLISECOND, truncate_to_ms(now))
     return {place: why for place, why in head.stuck.items() if place not in expected} if head else {}
 
 
@@ -151,10 +151,6 @@ def assess_selection(selection: ArchiveSelection, last: ArchiveCommit | None) ->
     if stuck := {place: why for place, why in last.stuck.items() if place.topic_id in missing_ids}:
         return Reason.TOPICS_LEFT_OUT, f"{lack}: {describe_stuck(stuck)}"
     return Reason.PROGRESSING, f"{lack} yet, because the archive writer is still copying existing records"
-
-
-def _in_ms(moment: datetime) -> int:
-    return int(moment.timestamp() * 1000)
 
 
 def describe_gaps(gaps: Iterable[Gap], names: Mapping[str, str]) -> str:

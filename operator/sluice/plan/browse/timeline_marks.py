@@ -12,6 +12,7 @@ from sluice.api.body import status_of
 from sluice.plan.browse.replay_outcomes import ReplayRun, judge_copy, judge_invalid_records, judge_rewind, list_targets
 from sluice.plan.browse.timeline import Curves, MarkKind, PartitionCurve, TimelineMark
 from sluice.plan.text import format_count
+from sluice.plan.times import round_to_ms
 
 Json = Mapping[str, Any]
 
@@ -147,4 +148,4 @@ def _list_times(curve: PartitionCurve, start: int, end: int) -> list[int]:
 
 
 def _to_ms(time: str) -> int:
-    return round(datetime.fromisoformat(time).timestamp() * 1000)
+    return round_to_ms(datetime.fromisoformat(time))

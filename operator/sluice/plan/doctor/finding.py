@@ -7,7 +7,7 @@ from enum import IntEnum
 from typing import Any, Final
 
 from sluice.api.objects import KINDS, Key
-from sluice.plan.times import format_time
+from sluice.plan.times import format_time, parse_zoned_time
 
 _NEVER: Final = datetime.max.replace(tzinfo=UTC)
 _ON_A_CLUSTER: Final = frozenset(KINDS) - {"MessagingCluster"}
@@ -77,10 +77,4 @@ def is_healthy(findings: Iterable[DoctorFinding]) -> bool:
 
 def parse_time(text: object) -> datetime | None:
     """Parse a Kubernetes timestamp; None if it is missing or invalid."""
-    if not isinstance(text, str):
-        return None
-    try:
-        parsed = datetime.fromisoformat(text)
-    except ValueError:
-        return None
-    return parsed if parsed.tzinfo is not None else parsed.replace(tzinfo=UTC)
+    return parse_zoned_time(text, UTC) if isinstance(text, str) else None

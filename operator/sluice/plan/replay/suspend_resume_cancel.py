@@ -21,6 +21,7 @@ from sluice.api.base import GROUP, Model
 from sluice.api.body import annotations_of, spec_of, status_of
 from sluice.api.replay import ReplayControl, Wanted
 from sluice.api.replay_pace import Pace
+from sluice.plan.times import parse_zoned_time
 
 REMEMBERED: Final = 32
 """Number of handled tokens that the status keeps; tokens that are still in annotations are never dropped."""
@@ -101,10 +102,7 @@ def _is_later(token: str, other: str) -> bool:
 
 def _parse_time(text: str) -> datetime | None:
     match = _TIME.match(text)
-    try:
-        return datetime.fromisoformat(match[0].upper()) if match else None
-    except ValueError:
-        return None
+    return parse_zoned_time(match[0].upper()) if match else None
 
 
 def token_digest(act: str, text: str) -> str:

@@ -8,10 +8,9 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_range import End, Range, Start
 from sluice.api.replay_spec import Mode
-from sluice.plan.replay.planning.plan_input import milliseconds
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.text import name_items
-from sluice.plan.times import format_time
+from sluice.plan.times import format_time, round_to_ms
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _ANOTHER_RUN: Final = "delete this ReplayJob and apply it with another spec.runId"
@@ -124,7 +123,7 @@ def mark_previous_pointers(
     plan = plan.model_copy(update={"destinations": routes})
     if not affected_origins:
         return plan, []
-    are_all_after_restore = all(time is not None and time >= milliseconds(restored_at) for time in oldest_ms)
+    are_all_after_restore = all(time is not None and time >= round_to_ms(restored_at) for time in oldest_ms)
     if are_all_after_restore:
         return plan, []
     return plan, [warn_of_outdated_pointers(affected_origins, restored_at)]

@@ -30,7 +30,7 @@ from sluice.plan.standby.tail import list_position_ends
 from sluice.plan.standby.takeover import name_successor
 from sluice.plan.standby.vanished_groups import list_application_groups
 from sluice.plan.text import describe_partitions, name_items
-from sluice.plan.times import format_ms
+from sluice.plan.times import format_ms, truncate_to_ms
 
 UNRECORDED: Final = "Sluice couldn't record the failover in the bucket"
 LOST_AMENDMENT: Final = "the archive's record of a change, such as an Erasure, is missing. Repeat recent Erasures here"
@@ -226,7 +226,7 @@ def date_plan(plan: RestorePlan, status: RestoreStatus, now_ms: int) -> RestoreP
     """The plan with the time after which the replays in the ledger may have lost their records."""
     if status.point_time is None:
         return replace(plan, point_ms=now_ms)
-    point_ms = int(datetime.fromisoformat(status.point_time).timestamp() * 1000)
+    point_ms = truncate_to_ms(datetime.fromisoformat(status.point_time))
     return replace(plan, point_ms=point_ms, held_back_ms=point_ms)
 
 

@@ -28,6 +28,7 @@ from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.vanished_groups import warn_of_vanished_groups
 from sluice.plan.standby.ways_out import offer_open_now
 from sluice.plan.text import join_sentences
+from sluice.plan.times import truncate_to_ms
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,7 +94,7 @@ def _needs_open_now(
     if wanted is None or wanted.mode is not PromotionMode.FAILOVER or approved is None:
         return False
     if decision.action is PromotionAction.WAIT:  # Kubernetes reports no problem of a pod on a node that was just lost
-        return is_minute_over(approved.request, int(now.timestamp() * 1000))
+        return is_minute_over(approved.request, truncate_to_ms(now))
     if decision.action is PromotionAction.BLOCK:
         return bool(seen.why_stopped) or not isinstance(wanted, StandbyOpening)
     return False

@@ -20,7 +20,7 @@ from sluice.api.retention_status import Finding, RetentionWatch
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import ConfigValue, TopicDescription, TopicPartition
 from sluice.plan.text import format_count, join_some
-from sluice.plan.times import format_time
+from sluice.plan.times import format_time, truncate_to_ms
 from sluice.plan.topic.applied_retention_tracking import applied_retention
 from sluice.plan.topic.changes import TopicChanges
 from sluice.plan.topic.config_changes import is_same_value
@@ -101,7 +101,7 @@ def assess_tiering(topic: Topic, plan: TopicChanges, config: Mapping[str, Config
 
 def latest_safe_timestamp(retention: AppliedRetention, now: datetime) -> int:
     """The latest timestamp (Unix ms) that a record written now can have, and still expire within ``atMost``."""
-    return int(now.timestamp() * 1000) + milliseconds(retention.at_most or "0s") - retention.longest_ms
+    return truncate_to_ms(now) + milliseconds(retention.at_most or "0s") - retention.longest_ms
 
 
 def assess_future_records(retention: AppliedRetention, ahead: Mapping[TopicPartition, int | None]) -> RetentionVerdict:

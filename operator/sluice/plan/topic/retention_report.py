@@ -16,6 +16,7 @@ from sluice.api.retention_hold import end_of
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
 from sluice.plan.ownership import has_in_kafka, name_in_kafka
 from sluice.plan.text import format_bytes
+from sluice.plan.times import format_time
 from sluice.plan.topic.record_lifetime import DeletionDelays, policies_in, record_lifetime
 
 FOR_EVER: Final = "for ever"
@@ -250,7 +251,7 @@ def _at(start: datetime, length_ms: int | None) -> str:
     if length_ms is None:
         return FOR_EVER
     try:
-        return (start + timedelta(milliseconds=length_ms)).astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        return format_time((start + timedelta(milliseconds=length_ms)).astimezone(UTC))
     except OverflowError:
         return FOR_EVER
 

@@ -20,7 +20,7 @@ from sluice.manifests import labels
 from sluice.manifests.client_config import LONGEST_LABEL
 from sluice.plan.maintenance_windows import RestartPermission
 from sluice.plan.text import format_count, format_occurrences
-from sluice.plan.times import describe_duration, format_time
+from sluice.plan.times import describe_duration, format_time, parse_zoned_time
 from sluice.plan.user.restart_trouble import TROUBLE as TROUBLE
 
 ENDED: Final = "ended"
@@ -105,7 +105,7 @@ def parse_workload(body: Body, user: str) -> Workload:
     annotations = annotations_of(spec["template"])
     return Workload(
         mark=annotations.get(restart_annotation(user)),
-        by_hand=_parse_time(annotations.get(_BY_HAND, "")),
+        by_hand=parse_zoned_time(annotations.get(_BY_HAND, "")),
         wanted=wanted,
         updated=updated if current else 0,
         running=ready > 0,
@@ -114,14 +114,6 @@ def parse_workload(body: Body, user: str) -> Workload:
         deadline=timedelta(seconds=spec.get("progressDeadlineSeconds", _DEADLINE_SECONDS)),
         of_sluice=(metadata.get("labels") or {}).get(labels.MANAGED_BY) == "sluice",
     )
-
-
-def _parse_time(text: str) -> datetime | None:
-    try:
-        time = datetime.fromisoformat(text)
-    except ValueError:
-        return None
-    return time if time.tzinfo else None
 
 
 def _find_obstacle(spec: Body) -> str | None:

@@ -10,6 +10,7 @@ from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import DeletedTopic, Topic
 from sluice.api.topic import RETENTION_MS
 from sluice.api.topic_settings import LONGEST
+from sluice.plan.times import truncate_to_ms
 from sluice.plan.topic.record_lifetime import DeletionDelays
 from sluice.plan.topic.retention_classes import class_of, with_class
 from sluice.plan.window.lookup import promised_ms
@@ -40,7 +41,7 @@ def plan_restore(window: DeletedTopic, topic: Topic, now: datetime, oldest_ms: i
     paused_at = window.status.retention_paused_at or now
     paused_ms = max(0, (now - paused_at) // _MS)
     # A hold may have kept the oldest record for much longer than the previous retention and the pause together.
-    oldest_age_ms = 0 if oldest_ms is None else int(now.timestamp() * 1000) - oldest_ms
+    oldest_age_ms = 0 if oldest_ms is None else truncate_to_ms(now) - oldest_ms
     raised_ms = max(previous_ms + paused_ms, oldest_age_ms) + catch_up_ms
     if raised_ms >= LONGEST:  # Kafka stores the setting in 64 bits
         return without_raise

@@ -27,8 +27,8 @@ from sluice.plan.replay.parallelism_change import shard_count
 from sluice.plan.replay.planning import missing_estimate
 from sluice.plan.replay.planning.estimate import estimate_replay, spread_samples
 from sluice.plan.replay.planning.gaps import read_gaps
-from sluice.plan.replay.planning.plan_input import milliseconds_or_none
 from sluice.plan.replay.planning.redrive import follows_pointers
+from sluice.plan.times import round_to_ms_or_none
 from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.schema.schema import Schemas
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, DryRunResult
@@ -136,8 +136,8 @@ def _choose_samples(plan: ReplayPlan) -> list[tuple[PartitionRange, int]]:
 
 
 def _describe_batch(plan: ReplayPlan, part: PartitionRange, first_topic: str, data: bytes, hits: int) -> DryRunBatch:
-    from_ms = milliseconds_or_none(part.from_time or plan.from_time)
-    to_ms = milliseconds_or_none(part.to_time or plan.to_time)
+    from_ms = round_to_ms_or_none(part.from_time or plan.from_time)
+    to_ms = round_to_ms_or_none(part.to_time or plan.to_time)
     gaps = (plan.gaps or {}).get(str(part.partition), "")
     topic = part.topic or first_topic
     return DryRunBatch(

@@ -37,7 +37,6 @@ from sluice.plan.replay.planning.plan_input import (
     PlanInput,
     SourcePartition,
     TargetTopic,
-    milliseconds,
     timestamp_limit,
 )
 from sluice.plan.replay.planning.range import AskedBounds, explain_refused_range, partition_numbers, range_snapshots
@@ -46,6 +45,7 @@ from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import remembers_ids
 from sluice.plan.replay.planning.topics import dead_letter_topic
 from sluice.plan.settings.temporary_topic_overrides import OwnSettings
+from sluice.plan.times import round_to_ms
 from sluice.plan.warnings.warning_codes import ReplayWarning
 
 _TOPIC_RETRY: Final = 5.0
@@ -186,7 +186,7 @@ async def _count_scanned_offsets(
     ends = await admin.latest_offsets(list(wanted))
 
     # Target records from before the range's start can't supersede a copied record.
-    from_times = {place: milliseconds(bounds.from_time) for place, bounds in wanted.items() if bounds.from_time}
+    from_times = {place: round_to_ms(bounds.from_time) for place, bounds in wanted.items() if bounds.from_time}
     if from_times and not scans_for_ids:
         at_times = await admin.offsets_for_times(from_times)
         for place, found in at_times.items():
@@ -237,7 +237,7 @@ def _latest_time_for_all(targets: Sequence[TargetTopic], now: datetime) -> int |
 def _latest_accepted_time(config: Mapping[str, str], now: datetime) -> int | None:
     """The latest timestamp that the target takes now; None: any."""
     _, ahead = timestamp_limit(config, "after")
-    return None if ahead == NO_LIMIT else milliseconds(now) + ahead
+    return None if ahead == NO_LIMIT else round_to_ms(now) + ahead
 
 
 async def _observe_partitions(
@@ -329,7 +329,7 @@ def _list_end_candidates(
             continue
         begin = max(found.offset, earliest[place], bounds.from_offset or 0)
         if begin < stable[place]:
-            candidates[place] = EndCandidate(begin, stable[place], milliseconds(bounds.to_time), to_ms[place])
+            candidates[place] = EndCandidate(begin, stable[place], round_to_ms(bounds.to_time), to_ms[place])
     return candidates
 
 

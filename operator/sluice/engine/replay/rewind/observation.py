@@ -9,7 +9,6 @@ from sluice.journal.rewind_positions import MarkedPositions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.planning.plan_input import milliseconds
 from sluice.plan.replay.rewind.new_group_offsets import (
     PartitionBounds,
     RewindInput,
@@ -19,6 +18,7 @@ from sluice.plan.replay.rewind.new_group_offsets import (
     rewind_partitions,
     untouched_partitions,
 )
+from sluice.plan.times import round_to_ms
 
 
 async def observe_rewind(
@@ -47,7 +47,7 @@ async def observe_rewind(
         untouched = untouched_partitions(rewind, positions, snapshot, topics)
         return [*rewind_partitions(rewind, positions, snapshot, topics), *untouched]
 
-    time_ms = None if rewind.to.time is None or not times else milliseconds(rewind.to.time)
+    time_ms = None if rewind.to.time is None or not times else round_to_ms(rewind.to.time)
     named = names | ({topic.topic for topic in rewind.topics} or set(declared))
     return await _observe(admin, rewind.group, found, named, places, time_ms, snapshot)
 

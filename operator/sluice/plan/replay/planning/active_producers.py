@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from sluice.plan.kafka_types import ProducerState, TopicPartition
-from sluice.plan.replay.planning.plan_input import milliseconds
+from sluice.plan.times import round_to_ms
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 LIVE_WITHIN: Final = timedelta(minutes=5)
@@ -80,7 +80,7 @@ def list_recent_writers(sample: WriterSample, newest: Mapping[TopicPartition, in
     writes: list[str] = []
     for place, producers in sorted((sample.producers or {}).items()):
         # A plain producer's timestamps count only if the partition's newest record, where known, is recent too.
-        in_time = dated.get(place, []) if _near(sample.at, newest.get(place, milliseconds(sample.at))) else []
+        in_time = dated.get(place, []) if _near(sample.at, newest.get(place, round_to_ms(sample.at))) else []
         for id_, producer in sorted(producers.items()):
             if id_ in sample.replays:
                 continue
@@ -124,7 +124,7 @@ def warn_of_unnoticed_producer(producer_id: int, topic: str, partition: int, sec
 
 
 def _near(now: datetime, time_ms: int) -> bool:
-    return abs(milliseconds(now) - time_ms) <= LIVE_WITHIN.total_seconds() * 1000
+    return abs(round_to_ms(now) - time_ms) <= LIVE_WITHIN.total_seconds() * 1000
 
 
 def _clock(time: datetime) -> str:

@@ -14,13 +14,11 @@ from sluice.plan.replay.planning.plan_input import (
     PlanInput,
     SourceInArchive,
     SourcePartition,
-    milliseconds,
-    milliseconds_or_none,
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_warnings import Ranges
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.times import format_ms
+from sluice.plan.times import format_ms, round_to_ms, round_to_ms_or_none
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _SKIP: Final = "To replay the available records, set spec.source.onExpired to Skip"
@@ -233,7 +231,7 @@ def _explain_earlier(name: str, asked: Mapping[int, AskedBounds], archived: Sour
     own = archived.chosen
     others = _find_reached(asked, archived)
     start_times = [bounds.from_time for bounds in asked.values() if bounds.from_time]
-    since = milliseconds_or_none(min(start_times, default=None))
+    since = round_to_ms_or_none(min(start_times, default=None))
     if since is None:
         since = 0
         others = [other for other in others if other.restored_ms is None or not own.times]
@@ -257,7 +255,7 @@ def _begins_later(bounds: AskedBounds, partition: SourcePartition, archived: Sou
     """Whether records before a partition's first offset may belong to the range."""
     if bounds.from_time is not None:
         start = partition.stable if partition.from_time is None else partition.from_time
-        return 0 < partition.earliest == start and milliseconds(bounds.from_time) < archived.since_ms
+        return 0 < partition.earliest == start and round_to_ms(bounds.from_time) < archived.since_ms
     return bounds.from_offset is not None and bounds.from_offset < partition.earliest
 
 
@@ -279,7 +277,7 @@ def _describe_gaps(gaps: Sequence[Gap]) -> str:
 def _find_reached(asked: Mapping[int, AskedBounds], archived: SourceInArchive) -> list[Incarnation]:
     """The other incarnations that have records of the range's times. Offsets mean nothing there."""
     times = {
-        (milliseconds_or_none(bounds.from_time), milliseconds_or_none(bounds.to_time))
+        (round_to_ms_or_none(bounds.from_time), round_to_ms_or_none(bounds.to_time))
         for bounds in asked.values()
         if bounds.from_offset is None and bounds.to_offset is None
     }

@@ -34,11 +34,11 @@ from sluice.plan.replay.planning.plan_input import (
     DEFAULT_MAX_BATCH_BYTES,
     PlanInput,
     SourcePartition,
-    milliseconds_or_none,
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_warnings import Ranges, is_range_warning
 from sluice.plan.text import format_count
+from sluice.plan.times import round_to_ms_or_none
 from sluice.plan.warnings.stored_warnings import add_warnings, read_warnings, with_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight, warning_sentence
 
@@ -75,9 +75,9 @@ def lookup_times(spec: ReplayJobSpec, asked: AskedBounds) -> tuple[int | None, i
 
     The end is None if the partition is read to its end.
     """
-    chosen, end = spec.source.range, milliseconds_or_none(asked.to_time)
+    chosen, end = spec.source.range, round_to_ms_or_none(asked.to_time)
     late = None if end is None or chosen.read_to_end else max(0, end + chosen.lateness_seconds * 1000)
-    return milliseconds_or_none(asked.from_time), late
+    return round_to_ms_or_none(asked.from_time), late
 
 
 @dataclass(frozen=True)

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import datetime
 from typing import Final, Literal
 
 from sluice.api.replay_plan import PlannedArchive
@@ -188,13 +187,3 @@ class PlanInput:
             self,
             *(replace(self, target=o.topic, target_config=o.config, target_writers=o.writers) for o in self.others),
         ]
-
-
-def milliseconds(time: datetime) -> int:
-    """Convert a time to Unix milliseconds."""
-    return round(time.timestamp() * 1000)
-
-
-def milliseconds_or_none(time: datetime | None) -> int | None:
-    """Convert a time to Unix milliseconds; None stays None."""
-    return None if time is None else milliseconds(time)

@@ -11,11 +11,18 @@ from sluice.plan.replay.planning.plan_input import (
     OpenTransaction,
     PlanInput,
     SourcePartition,
-    milliseconds,
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.text import format_count, name_items
-from sluice.plan.times import describe_duration, format_day, format_rfc3339, guess_time, to_utc
+from sluice.plan.times import (
+    describe_duration,
+    format_day,
+    format_rfc3339,
+    format_time,
+    guess_time,
+    round_to_ms,
+    to_utc,
+)
 from sluice.plan.warnings.start_warnings import warn_of_deleted_start, warn_of_undated_range
 from sluice.plan.warnings.stored_warnings import (
     find_warnings,
@@ -101,7 +108,7 @@ def warn_of_unreached_offset(partitions: Sequence[int], offset: int) -> str:
 @warning_sentence(WarningCode.END_NOT_REACHED)
 def warn_of_future_end(time: datetime) -> str:
     """The range ends at a time that hasn't come yet."""
-    return f"{to_utc(time):%Y-%m-%dT%H:%M:%SZ} is in the future, so the range ends where the partitions currently end"
+    return f"{format_time(to_utc(time))} is in the future, so the range ends where the partitions currently end"
 
 
 def find_deleted_records(asked: Mapping[int, AskedBounds], observed: PlanInput) -> dict[TopicPartition, DeletedRecords]:
@@ -112,7 +119,7 @@ def find_deleted_records(asked: Mapping[int, AskedBounds], observed: PlanInput) 
         if bounds.from_time is not None:
             at_time = TimeBounds.of(partition.earliest, partition.from_time, partition.stable)
             if at_time.is_beginning_deleted(partition.first_dated):
-                deleted[place] = DeletedRecords(range(partition.earliest), milliseconds(bounds.from_time))
+                deleted[place] = DeletedRecords(range(partition.earliest), round_to_ms(bounds.from_time))
         elif bounds.waiting and bounds.from_offset == 0:
             continue  # no Redrive has read any dead letter yet, so nobody has asked for that offset
         elif bounds.from_offset is not None and bounds.from_offset < partition.earliest:
@@ -177,7 +184,7 @@ def warn_of_open_transactions(
 def _describe_open_transaction(topic: str, blocking: OpenTransaction, now: datetime) -> str:
     where = f"partition {blocking.partition} is blocked from offset {blocking.first_offset}"
     if (known := blocking.known) is not None:
-        age, most = (timedelta(seconds=ms // 1000) for ms in (milliseconds(now) - known.start_ms, known.timeout_ms))
+        age, most = (timedelta(seconds=ms // 1000) for ms in (round_to_ms(now) - known.start_ms, known.timeout_ms))
         return (
             f"{where} by transactional id {known.transactional_id} (producer {blocking.producer_id}), whose "
             f"transaction has been open for {describe_duration(age)}. Unless its client ends the transaction, Kafka "
@@ -379,7 +386,7 @@ def _find_far_ends(asked: Mapping[int, AskedBounds], observed: PlanInput, ranges
             continue
         start, end = ranges[number]
         if tail.next_ms is not None:
-            distance = timedelta(milliseconds=tail.next_ms - milliseconds(to_time))
+            distance = timedelta(milliseconds=tail.next_ms - round_to_ms(to_time))
             if distance >= _A_DAY:
                 far_next_records.append((number, end, distance))
         if tail.early is not None and end - start > _MANY:

@@ -6,10 +6,10 @@ from typing import Final
 
 from sluice.api.replay_selection import Provenance
 from sluice.api.replay_spec import ReplayJobSpec
-from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES, PlanInput, milliseconds, timestamp_limit
+from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES, PlanInput, timestamp_limit
 from sluice.plan.replay.planning.selection import count_provenance_bytes, selects_only_keyed
 from sluice.plan.text import name_items
-from sluice.plan.times import describe_duration, format_day
+from sluice.plan.times import describe_duration, format_day, format_time, round_to_ms
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 
 _A_DAY_MS: Final = 86_400_000
@@ -23,7 +23,7 @@ def age_warnings(observed: PlanInput, ranges: Mapping[int, tuple[int, int]], now
     oldest = min((p.oldest_ms for p in filled if p.oldest_ms is not None and p.oldest_ms >= 0), default=None)
     if oldest is None:
         return []
-    age = milliseconds(now) - oldest
+    age = round_to_ms(now) - oldest
     dated = _format_date(oldest, age)
     topic = observed.target.name
     config = observed.target_config
@@ -41,7 +41,7 @@ def age_warnings(observed: PlanInput, ranges: Mapping[int, tuple[int, int]], now
 
 def _format_date(time_ms: int, age_ms: int) -> str:
     if 0 <= age_ms <= _A_DAY_MS:  # the day alone doesn't tell why an hour's retention is too short
-        return f"{datetime.fromtimestamp(time_ms / 1000, UTC):%Y-%m-%dT%H:%M:%SZ}"
+        return format_time(datetime.fromtimestamp(time_ms / 1000, UTC))
     return format_day(time_ms)
 
 

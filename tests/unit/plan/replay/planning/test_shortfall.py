@@ -9,16 +9,17 @@ import pytest
 
 from sluice.plan.replay.planning import range_warnings as sentences
 from sluice.plan.replay.planning.frozen_plan import plan_replay
-from sluice.plan.replay.planning.plan_input import SourcePartition, milliseconds
+from sluice.plan.replay.planning.plan_input import SourcePartition
 from sluice.plan.replay.planning.range_end import RangeTail
 from sluice.plan.replay.planning.range_warnings import describe_unread_offsets, explain_empty_plan
+from sluice.plan.times import round_to_ms
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from tests.support.plan_warnings import warnings_of
 from tests.unit.plan.replay.planning.plan_inputs import NOW, make_input, spec
 
 FULL = SourcePartition(earliest=0, stable=1000, latest=1000)
 DAY = {"from": {"time": "2026-12-22T00:00:00Z"}, "to": {"time": "2026-12-23T00:00:00Z"}}
-END = milliseconds(datetime(2026, 12, 23, tzinfo=UTC))
+END = round_to_ms(datetime(2026, 12, 23, tzinfo=UTC))
 
 
 def warnings(range_: Mapping[str, Any], *partitions: SourcePartition) -> list[ReplayWarning]:
