@@ -9,7 +9,6 @@ import asyncio
 import builtins
 import itertools
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -21,6 +20,7 @@ from sluice.archive.errors import (
     KeyManagerUnreachableError,
     NameTakenError,
     ObjectLockedError,
+    SignedUrlRejectedError,
 )
 from sluice.archive.keys.root_keys import (
     TRANSIT,
@@ -31,9 +31,6 @@ from sluice.archive.keys.root_keys import (
     encrypt_to_text,
 )
 from sluice.archive.store.interface import BucketLock, read_clock_ms
-
-with suppress(ImportError):  # some themes also run on releases that lack it
-    from sluice.archive.errors import SignedUrlRejectedError
 
 if TYPE_CHECKING:
     from harness.simulation.slow_link import SlowLink

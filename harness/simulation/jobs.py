@@ -15,7 +15,6 @@ import gc
 import itertools
 import json
 from collections import Counter, defaultdict
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
@@ -32,9 +31,7 @@ from sluice.worker.archiver.maintenance import run_mounted_task
 from sluice.worker.archiver.process import ArchiveWriter, open_bucket
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import ExitCode, find_exit_code
-
-with suppress(ImportError):  # the workers of release 0.3.0 read by grants
-    from sluice.worker.restore.mounted_archive import MountedArchive
+from sluice.worker.restore.mounted_archive import MountedArchive
 
 _INDEX = "batch.kubernetes.io/job-completion-index"
 _JOB_NAME = "batch.kubernetes.io/job-name"

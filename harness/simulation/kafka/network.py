@@ -209,7 +209,6 @@ class _Manager:
     """Stands for kafka-python's connection manager, as far as `RequestChannel` uses it."""
 
     network = SimpleNamespace(has_crashed=False)
-    _net = SimpleNamespace(_exception=None)  # what release 0.3.0 reads, on which the benchmarks also run histories
     _connection = SimpleNamespace(paused=False)
     controller = None
 

@@ -25,7 +25,6 @@ _VALUES = {
     'include "sluice.clusterName"': WEBHOOK_CONFIGURATION,
     'include "sluice.holdsName"': f"{WEBHOOK_CONFIGURATION}-held",
     'include "sluice.namespace"': NAMESPACE,
-    ".Release.Namespace": NAMESPACE,  # in the charts of earlier releases
     ".Values.webhook.timeoutSeconds": "5",
 }
 

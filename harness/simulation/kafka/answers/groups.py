@@ -7,8 +7,7 @@ from kafka.protocol import admin, consumer
 from harness.simulation.kafka.answers.calls import Outcome, Reply, answers
 from harness.simulation.kafka.errors import RefusalError
 from harness.simulation.kafka.groups import Commit
-from sluice.kafka import protocol_messages
-from sluice.kafka.protocol_messages import ConsumerGroupDescribeRequest
+from sluice.kafka.protocol_messages import ConsumerGroupDescribeRequest, StreamsGroupDescribeRequest
 
 _NO_COMMIT = Commit(-1)
 
@@ -115,6 +114,7 @@ def describe_consumer_groups(kafka, request, call):
     return describe_newer_groups(request, call, "consumer")
 
 
+@answers(StreamsGroupDescribeRequest)
 def describe_streams_groups(kafka, request, call):
     """Each topic that the members read is the source of a subtopology of its own."""
     replies = []
@@ -129,11 +129,6 @@ def describe_streams_groups(kafka, request, call):
             reply.members = [_describe_streams_member(member, topics) for member in group.members.values()]
         replies.append(reply)
     return Reply(groups=replies)
-
-
-# The simulation also runs earlier releases of Sluice, which don't define this request.
-if hasattr(protocol_messages, "StreamsGroupDescribeRequest"):
-    answers(protocol_messages.StreamsGroupDescribeRequest)(describe_streams_groups)
 
 
 def _describe_subtopology(number, topic):

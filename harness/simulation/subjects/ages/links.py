@@ -1,14 +1,11 @@
 """A backlog on a slow link, and a bucket that asks its clients to slow down."""
 
 import asyncio
-from contextlib import suppress
 from unittest.mock import patch
 
+from harness.simulation.slow_link import SlowLink
 from harness.simulation.subject import Subject
 from sluice.archive.errors import BucketUnreachableError
-
-with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks the deadlines of uploads
-    from harness.simulation.slow_link import SlowLink
 
 _RATES = (20_000, 40_000)
 _BACKLOG_SECONDS = 45

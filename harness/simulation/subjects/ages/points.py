@@ -3,7 +3,6 @@
 A point's records are read without the operator and the workers, but through the catalog that chooses their chunks.
 """
 
-from contextlib import suppress
 from datetime import datetime
 from typing import NamedTuple
 
@@ -13,10 +12,8 @@ from harness.simulation.subjects.ages.archive import KEEP
 from harness.simulation.subjects.ages.traffic import CUSTOMERS, DAY, GROUP
 from harness.simulation.subjects.archives.model import read_content
 from harness.simulation.subjects.archives.storage import ARCHIVE
+from sluice.archive.catalog.points import assess_topic
 from sluice.archive.errors import ArchiveError, DamagedArchiveError
-
-with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
-    from sluice.archive.catalog.points import assess_topic
 
 _EXPIRY_SLACK = 4 * DAY
 """The manual: what is older than keep is gone within four days."""

@@ -5,7 +5,6 @@ import itertools
 import random
 import re
 from collections import Counter
-from contextlib import suppress
 from datetime import datetime
 from unittest.mock import patch
 
@@ -18,10 +17,8 @@ from harness.simulation.subjects.archives.model import read_content
 from harness.simulation.subjects.archives.storage import ARCHIVE
 from harness.simulation.subjects.cluster import CLUSTER
 from sluice.api.objects import Key
-
-with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
-    from sluice.engine.archive.older_restore_points import find_commits_for_points
-    from sluice.worker.restore import join_chunks_across_commits, kept_records
+from sluice.engine.archive.older_restore_points import find_commits_for_points
+from sluice.worker.restore import join_chunks_across_commits, kept_records
 
 _SLOW_EXPIRY, _SILENT_BROKER = "a slow expiry", "a silent broker"
 _MOST_SECONDS = 180

@@ -1,7 +1,6 @@
 """An auditor who reads each commit with the root key, and compares the archive with all that Kafka has had."""
 
 import math
-from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -11,11 +10,9 @@ from harness.simulation.subject import Subject
 from harness.simulation.subjects.archives.clients import CUSTOMERS, GROUPS
 from harness.simulation.subjects.archives.model import list_values_between, read_content
 from harness.simulation.subjects.archives.storage import ARCHIVE, COPIES
+from sluice.archive.catalog.points import assess_topic
 from sluice.archive.errors import ArchiveError
 from sluice.archive.repository import ArchiveRepository
-
-with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
-    from sluice.archive.catalog.points import assess_topic
 
 _OWN_TOPICS = ("sluice-replay-audit", "sluice-replay-ledger")
 _DAY_CLOSES = 600

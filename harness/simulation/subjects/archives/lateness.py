@@ -2,16 +2,13 @@
 
 import itertools
 import time
-from contextlib import suppress
 from dataclasses import replace
 from unittest.mock import patch
 
 from harness.simulation.subject import Subject, action, to_seconds
 from harness.simulation.subjects.archives.clients import CUSTOMERS, GROUPS, ORDERS
 from harness.simulation.subjects.archives.storage import ARCHIVE
-
-with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
-    from sluice.worker.archiver import clock
+from sluice.worker.archiver import clock
 
 _YOUNG_SECONDS = 30
 """The manual: a point every ten seconds, which waits five for transactions."""

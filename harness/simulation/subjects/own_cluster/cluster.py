@@ -1,6 +1,5 @@
 """The manifest of a cluster that Sluice runs, and stand-ins for the operator's non-Kafka connections to its nodes."""
 
-import inspect
 import random
 import re
 from functools import cache, partial
@@ -101,11 +100,13 @@ class OwnCluster(Subject):
 
     def prepare(self):
         simulation = self.simulation
-        reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands)
-        if "read_recovery" in inspect.signature(ClusterReconciler).parameters:  # release 0.3.0 lacks it
-            reconciler = partial(reconciler, read_recovery=no_recovery)
-        if "read_levels" in inspect.signature(ClusterReconciler).parameters:
-            reconciler = partial(reconciler, read_levels=self._read_levels)
+        reconciler = partial(
+            ClusterReconciler,
+            read=calm_node,
+            shake=self.nodes.shake_hands,
+            read_recovery=no_recovery,
+            read_levels=self._read_levels,
+        )
         simulation.keep(patch.object(startup, "ClusterReconciler", reconciler))
         prepare_for_own_nodes(simulation)
         simulation.kubernetes.watch(self._call_kubelet, {"StatefulSet", "Pod", "PersistentVolumeClaim"})

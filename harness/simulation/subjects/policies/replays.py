@@ -14,8 +14,7 @@ _REPEATS = "a replay repeats records in an AtMostOnce topic only with a consent"
 _ALLOWED = "what a topic's policy allows is carried out"
 _REQUESTER = "admin"
 _RECORDS = 3
-_OVERRIDES = ("dee used the break-glass override: nobody is awake", "dee broke the glass: nobody is awake")
-"""The second wording is that of release 0.3.0, on which the benchmark runs this theme too."""
+_OVERRIDE = "dee used the break-glass override: nobody is awake"
 _REGIONS = {"anywhere": None, "eu": ["eu"], "eu and us": ["eu", "us"]}
 _POLICIES = {
     "nobody asks": {},
@@ -239,5 +238,5 @@ class GuardedReplays(Subject):
             for sample in family.samples
             if sample.name == "sluice_replay_glass_broken_total" and sample.labels["name"] == key.name
         ]
-        if counts != [1] or not any(text in one.text for one in events for text in _OVERRIDES):
+        if counts != [1] or not any(_OVERRIDE in one.text for one in events):
             simulation.violate("a broken glass has an Event and an alert", f"{key}: {counts}, {events}")

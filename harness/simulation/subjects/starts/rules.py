@@ -3,9 +3,14 @@
 from itertools import takewhile
 from typing import NamedTuple
 
-from harness.simulation.subjects.plan_warnings import keep_worded_as, list_warned
+from harness.simulation.subjects.plan_warnings import list_warned
 
 _HOUR_MS = 3_600_000
+_NOTICE_WORDING = {
+    "StartDeleted": "is deleted",
+    "UndatedRecords": "no timestamp",
+    "OlderRecordsRead": "in timestamp order",
+}
 
 
 class LogEntry(NamedTuple):
@@ -72,6 +77,6 @@ def is_warned(words, partition, code, status=None):
     ``status`` is that of a Rewind. A ConsumerGroup's notices have no codes.
     """
     if status is None:
-        return any(partition in text for text in keep_worded_as(words.split("; "), code))
+        return any(partition in text and _NOTICE_WORDING[code] in text for text in words.split("; "))
     first_sentences = [text.split(". ")[0] for text in list_warned(status, code)]
     return any(partition in sentence and sentence in words for sentence in first_sentences)

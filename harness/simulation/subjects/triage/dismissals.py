@@ -2,15 +2,12 @@
 
 import json
 import re
-from importlib.util import find_spec
 
 from harness.simulation.subject import Subject, action
 from harness.simulation.subjects.triage import troubles
 from harness.simulation.subjects.triage.backlog import CAUSES, list_group_names
 
-_BY_POSITION = (*CAUSES, "the newest", "a span") if find_spec("sluice.api.replay_positions") else ()
-"""Releases up to 0.5.0 can't give up chosen dead letters, and the benchmark runs this theme on 0.5.0 too."""
-_CHOICES = ("all", "the first two", *_BY_POSITION)
+_CHOICES = ("all", "the first two", *CAUSES, "the newest", "a span")
 _REPORTED = "a dismissal reports how many dead letters it has given up"
 
 

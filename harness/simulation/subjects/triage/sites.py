@@ -1,6 +1,5 @@
 """The regions, the topics, and the groups that share the dead-letter topic. The seed chooses the groups."""
 
-from importlib.util import find_spec
 from typing import NamedTuple
 from unittest.mock import patch
 
@@ -19,7 +18,6 @@ NAMESPACE = CLUSTER.namespace
 """Only the groups in the cluster's namespace may see why records have failed."""
 _EXPIRED = 5
 """Records that each partition has lost before the history begins, so that a recovery changes all offsets."""
-_HANDLED_OFFSETS = "sluice.plan.replay.position.handled_offsets"
 
 
 class Group(NamedTuple):
@@ -53,9 +51,9 @@ class TriageSites(Sites):
         super().prepare()
         neighbours = _NEIGHBOURS[self.simulation.seed % len(_NEIGHBOURS)]
         self.groups = {group.name: group for group in (BILLING, *neighbours)}
-        self.has_little_room = self.simulation.seed % 5 == 0 and find_spec(_HANDLED_OFFSETS) is not None
+        self.has_little_room = self.simulation.seed % 5 == 0
         if self.has_little_room:
-            self.simulation.keep(patch(f"{_HANDLED_OFFSETS}.MOST_BYTES", 8))
+            self.simulation.keep(patch("sluice.plan.replay.position.handled_offsets.MOST_BYTES", 8))
         kafka = self.primary.kafka
         for topic in (ORDERS, REFUNDS, LETTERS):
             kafka.create_topic(topic, PARTITIONS, KEEP)
