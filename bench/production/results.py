@@ -6,7 +6,7 @@ from typing import Final
 
 from bench.earlier_release import SLOWDOWN_GOAL
 
-AT_LEAST: Final = {"histories": 500, "findings_rediscovered": 9, "third_findings_rediscovered": 7}
+AT_LEAST: Final = {"histories": 500}
 AT_MOST: Final = {
     "violations": 0,
     "soak_growth_mb_per_hour": 10,

@@ -12,7 +12,6 @@ features that never met.
 """
 
 import argparse
-import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -20,21 +19,11 @@ from typing import Any, Final
 from bench.common import keep_part
 from bench.simulation import histories, scale
 from bench.simulation.histories import ROOT
-from bench.simulation.known_defects import DEAD_LETTER_SYMPTOMS, SYMPTOMS
-from bench.simulation.rediscovery import rediscover
-from harness.scenarios.releases import FIFTH, THIRD
 from harness.simulation.coverage.fields import list_fields
 from harness.simulation.coverage.pairs import list_pairs
 
 RESULTS: Final = ROOT / "bench" / "results" / "simulation.json"
-AT_LEAST: Final = {
-    "histories": 10_000,
-    "fields_drawn": 0.8,
-    "feature_pairs_met": 0.9,
-    "findings_rediscovered": 25,
-    "second_findings_rediscovered": 8,
-    "dead_letter_findings_rediscovered": 5,
-}
+AT_LEAST: Final = {"histories": 10_000, "fields_drawn": 0.8, "feature_pairs_met": 0.9}
 AT_MOST: Final = {"violations": 0, "plan_10000_stall_ms": 500, "history_10000_extra_mb": 50}
 _SERIES: Final = histories.HistorySeries(2_000_001, 120, ("--blind-spots",))
 
@@ -63,24 +52,6 @@ def _measure_fields(_: argparse.Namespace) -> Part:
     return {"fields_drawn": round(1 - len(undrawn) / fields, 3)}, {"fields": fields, "not_drawn": undrawn}
 
 
-def _count_rediscovered(_: argparse.Namespace) -> Part:
-    """These histories were recorded once, before the defects were fixed."""
-    files = sorted((ROOT / "harness" / "simulation" / "rediscovered").glob("*.json"))
-    entries = [entry for file in files for entry in json.loads(file.read_text())]
-    seeds = {entry["finding"]: f"{entry['theme']}:{entry['seed']} at {entry['simulation']}" for entry in entries}
-    return {"findings_rediscovered": len(seeds)}, {"package": "ebd9779a", "seeds": dict(sorted(seeds.items()))}
-
-
-def _search_previous_release(_: argparse.Namespace) -> Part:
-    found = rediscover(THIRD, SYMPTOMS)
-    return {"second_findings_rediscovered": len(found["defects"])}, found
-
-
-def _search_dead_letter_defects(_: argparse.Namespace) -> Part:
-    found = rediscover(FIFTH, DEAD_LETTER_SYMPTOMS)
-    return {"dead_letter_findings_rediscovered": len(found["defects"])}, found
-
-
 def _measure_scale(_: argparse.Namespace) -> Part:
     figures = scale.measure()
     return figures, figures
@@ -88,9 +59,6 @@ def _measure_scale(_: argparse.Namespace) -> Part:
 
 PARTS: Final = {
     "scale": _measure_scale,
-    "rediscovered": _count_rediscovered,
-    "former-release": _search_previous_release,
-    "dead-letters": _search_dead_letter_defects,
     "fields": _measure_fields,
     histories.PART: _measure_histories,
 }

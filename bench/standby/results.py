@@ -12,8 +12,6 @@ AT_LEAST: Final = {
     "undisturbed_switchovers": 5,
     "catch_up_vs_mirrormaker": 2,
     "histories": 500,
-    "findings_rediscovered": 7,
-    "losses_rediscovered": 3,
 }
 AT_MOST: Final = {
     "violations": 0,

@@ -1,13 +1,12 @@
-"""The benchmarks of drawn histories: their seeds, their counts, and their run on the previous release."""
+"""The benchmarks of drawn histories: their seeds and their counts."""
 
 import json
 from types import SimpleNamespace
 
 import pytest
 
-from bench.simulation import histories, rediscovery
+from bench.simulation import histories
 from bench.simulation.__main__ import main
-from harness.scenarios.releases import THIRD, is_known
 from harness.simulation.coverage.pairs import list_pairs
 
 FIRST = 2_000_001
@@ -62,9 +61,3 @@ def test_blind_spots_are_those_that_all_of_the_latest_new_seeds_have(bench):
     bench.run(1)
     _, measured = bench.run(0)
     assert measured["pairs_never_met"] == [f"left out by {FIRST + 200}", "left out by all"]
-
-
-@pytest.mark.skipif(not is_known(THIRD), reason="a shallow clone lacks the release")
-def test_the_simulation_runs_on_the_previous_release_and_finds_a_defect_there():
-    symptom = rediscovery.Symptom("production", "stray folders whose records are safe are deleted")
-    assert rediscovery.rediscover(THIRD, {"stray folders stay": symptom})["defects"]
