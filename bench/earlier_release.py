@@ -1,10 +1,8 @@
-"""Runs an earlier release beside the current code, so that a goal can be a ratio that holds on any computer.
+"""Runs the previous release beside the current code, so that a goal can be a ratio that holds on any computer.
 
 A benchmark starts its measured process with the variables of `select_code`. That process then imports the package
 ``sluice`` of the release, but the same Python, the same libraries and the current benchmark. A ratio therefore shows
 only what has changed in Sluice's own code.
-
-A release that connects over TLS needs a broker that was started with ``strict_ca``.
 """
 
 import compileall
@@ -17,10 +15,10 @@ from statistics import median
 from typing import Any, Final
 
 from harness.scenarios.environment import ROOT
-from harness.scenarios.releases import find_release_code
+from harness.scenarios.releases import PREVIOUS, find_release_code
 
 CURRENT: Final = "current"
-"""The code in this checkout. Any other name of code is the commit of a release."""
+"""The code in this checkout. The only other name of code is `PREVIOUS`, the commit of the previous release."""
 ROUNDS: Final = 3
 SLOWDOWN_GOAL: Final = 1.15
 """The highest allowed ratio to a release. It leaves room for the differences between runs of the same code."""
@@ -56,6 +54,7 @@ class ReleaseComparison:
     """The figures of alternating runs of a release and of the current code."""
 
     release: str
+    """The commit that was measured. In a stored result, it can be older than the previous release."""
     runs: Mapping[str, Sequence[Mapping[str, float]]]
     """The figures of each run, by the name of the code."""
 
@@ -72,13 +71,11 @@ class ReleaseComparison:
         return {"release": self.release, "runs": self.runs}
 
 
-def compare_with_release(
-    release: str, measure: Callable[[str], Mapping[str, float]], rounds: int = ROUNDS
-) -> ReleaseComparison:
-    """Call ``measure`` with the release's commit and with `CURRENT` in turns."""
-    runs: dict[str, list[Mapping[str, float]]] = {release: [], CURRENT: []}
+def compare_with_release(measure: Callable[[str], Mapping[str, float]], rounds: int = ROUNDS) -> ReleaseComparison:
+    """Call ``measure`` with `PREVIOUS` and with `CURRENT` in turns."""
+    runs: dict[str, list[Mapping[str, float]]] = {PREVIOUS: [], CURRENT: []}
     for code in take_turns(list(runs), rounds):
         figures = measure(code)
         print(f"{code}:", ", ".join(f"{name} {value:.4g}" for name, value in figures.items()), flush=True)
         runs[code].append(figures)
-    return ReleaseComparison(release=release, runs=runs)
+    return ReleaseComparison(release=PREVIOUS, runs=runs)

@@ -12,7 +12,7 @@ in each partition. The worst moment has seven days of history after a copy of th
 archives with these proportions are restored. For topics that are kept for ever, the worst moment has 360 days of
 history after a copy of 360 days, and a third restore measures the cost of the copy.
 
-At the smaller size, the current worker takes turns with the worker of a release, under the same reconciler. The ratios
+At the smaller size, the worker takes turns with the previous release's, under the same reconciler. The ratios
 compare the workers' CPU times, because a worker is busy for most of such a restore, and because other programs disturb
 the CPU time less than the elapsed time.
 """
@@ -39,7 +39,7 @@ from bench.earlier_release import CURRENT, ROUNDS, ReleaseComparison, take_turns
 from bench.replay.inputs import MAX_BATCH
 from harness.processes.lifecycle import free_port
 from harness.scenarios.kafka import read_in_batches
-from harness.scenarios.releases import FIFTH, FOURTH
+from harness.scenarios.releases import PREVIOUS
 from harness.simulation.archive_builder import parse_batches
 from harness.simulation.bucket import make_root_key
 from sluice.archive.repository import ArchiveRepository
@@ -59,8 +59,6 @@ from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.kafka_types import TopicDescription, TopicPartition, kafka_uuid
 from sluice.worker.assignment import Assignment, Slice, TopicRoute
 
-RELEASE_FOR_HISTORY: Final = FOURTH
-RELEASE_FOR_COMPACTED: Final = FIFTH
 _BASE_OFFSET_BYTES: Final = 8
 """A batch begins with its first offset, which a producer has to set to 0."""
 
@@ -166,16 +164,14 @@ class _DistantRestores:
         self.tell(f"  {code}: {commits} commits after a copy of {copied} batches: {restored}, {requests} requests")
         return {"commits": commits, "copied": copied, "requests": requests, **asdict(restored)}
 
-    async def compare(
-        self, release: str, history: QuietHistory, address: BucketAddress, commits: int, copied: int
-    ) -> dict[str, Any]:
-        """Restore in turns with a release. Returns the current code's median run, with all in ``comparison``."""
-        restores: dict[str, list[dict[str, Any]]] = {release: [], CURRENT: []}
+    async def compare(self, history: QuietHistory, address: BucketAddress, commits: int, copied: int) -> dict[str, Any]:
+        """Take turns with the previous release. Returns the current code's median run, with all in ``comparison``."""
+        restores: dict[str, list[dict[str, Any]]] = {PREVIOUS: [], CURRENT: []}
         for code in take_turns(list(restores), ROUNDS):
             restores[code].append(await self.restore(history, address, commits, copied, code))
         runs = {code: [one["worker"] | {"seconds": one["seconds"]} for one in of] for code, of in restores.items()}
         middle = sorted(restores[CURRENT], key=lambda one: one["seconds"])[ROUNDS // 2]
-        return middle | {"comparison": ReleaseComparison(release=release, runs=runs).as_json()}
+        return middle | {"comparison": ReleaseComparison(release=PREVIOUS, runs=runs).as_json()}
 
 
 def _require_table(servers: ArchiveServers, history: QuietHistory, topic: str) -> None:
@@ -198,7 +194,7 @@ async def _measure_compacted(bench: _DistantRestores, sizes: Sequence[int], wors
             await history.copy_fully(copied)
             await history.grow(commits - COPY_COMMITS)
             if commits == sizes[0]:
-                restores.append(await bench.compare(RELEASE_FOR_COMPACTED, history, address, commits, copied))
+                restores.append(await bench.compare(history, address, commits, copied))
             else:
                 restores.append(await bench.restore(history, address, commits, copied))
     return restores
@@ -217,7 +213,7 @@ async def _measure_kept_for_ever(
         await history.grow(short - COPY_COMMITS)
         replay = await _measure_replay(bench.servers, history)
         bench.tell(f"  replay of {len(history.batches)} batches: {replay}")
-        restores = [await bench.compare(RELEASE_FOR_HISTORY, history, address, short, copied)]
+        restores = [await bench.compare(history, address, short, copied)]
         await history.grow(long - short)
         restores.append(await bench.restore(history, address, long, copied))
         copied = len(history.batches)

@@ -6,8 +6,8 @@ second hour to catch late records. Kubernetes and Kafka are the simulation's tes
 
 A year has over three million commits, so a first pass generates only the objects that planning reads, and stores them
 in SeaweedFS. Each measured pass is a new process, with a new reconciler and an empty cache. Two different hours are
-planned, each with the bucket's own latency and with `LATENCY_SECONDS` more. The current code and `RELEASE` then take
-turns planning the older hour, without added latency, and their CPU times are compared.
+planned, each with the bucket's own latency and with `LATENCY_SECONDS` more. The current code and the previous release
+then take turns planning the older hour, without added latency, and their CPU times are compared.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ from typing import Any, Final, cast
 from bench.archive.scene import ArchiveServers
 from bench.archive.year_plan import PARTITIONS, PlanningTask
 from bench.earlier_release import CURRENT, compare_with_release, make_environment
-from harness.scenarios.releases import FOURTH
+from harness.scenarios.releases import PREVIOUS
 from harness.simulation.archive_builder import ArchivedRecord, make_batch
 from harness.simulation.bucket import make_root_key
 from sluice.archive.format.chain import FAN_OUT, commit_name, digest_of, summary_name
@@ -35,7 +35,6 @@ from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, KeyId, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 
-RELEASE: Final = FOURTH
 LATENCY_SECONDS: Final = 0.02
 """Added to each request, for a bucket in a cloud."""
 _COMMIT_MS: Final = 10_000
@@ -188,7 +187,7 @@ async def _generate_year(address: BucketAddress, partitions: int) -> GeneratedYe
 
 
 def measure_year(servers: ArchiveServers, partitions: int) -> dict[str, Any]:
-    """The costs of the current code's plans, and the comparison with `RELEASE`, as JSON."""
+    """The costs of the current code's plans, and the comparison with the previous release, as JSON."""
     with servers.make_bucket() as bucket, asyncio.Runner() as runner:
         address = servers.locate(bucket)
         year = runner.run(_generate_year(address, partitions))
@@ -204,6 +203,6 @@ def measure_year(servers: ArchiveServers, partitions: int) -> dict[str, Any]:
                 cost = plan(CURRENT, replace(task, added_latency_s=latency))
                 plans.append({"days_ago": days_ago, "added_latency_s": latency, **cost})
         oldest = tasks[max(tasks)]
-        plan(RELEASE, replace(oldest, announces_reads=True))
-        comparison = compare_with_release(RELEASE, lambda code: plan(code, oldest))
+        plan(PREVIOUS, replace(oldest, announces_reads=True))
+        comparison = compare_with_release(lambda code: plan(code, oldest))
     return {"partitions": partitions, "plans": plans, "comparison": comparison.as_json()}

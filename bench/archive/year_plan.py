@@ -1,7 +1,7 @@
 """``python -m bench.archive.year_plan <task as JSON>``: plan one hour's replay from an archive, with an empty cache.
 
-The last line of output is a `PlanningCost` as JSON. Earlier releases run this module too, so it imports little of the
-package.
+The last line of output is a `PlanningCost` as JSON. The previous release runs this module too, so it imports little of
+the package.
 """
 
 import asyncio

@@ -2,7 +2,7 @@
 
 It calls the planner as the preview does, without any servers. It plans a rebalance by bytes and a rebalance by traffic
 for each of the five `SHAPES`, which differ in their racks and in the cause of their imbalance. The figures are for the
-slowest of these ten plans. The current code and `RELEASE` take turns, each run in a new process.
+slowest of these ten plans. The current code and the previous release take turns, each run in a new process.
 """
 
 import json
@@ -16,7 +16,7 @@ from statistics import fmean
 from typing import Any, Final, NamedTuple
 
 from bench.earlier_release import CURRENT, compare_with_release, make_environment
-from harness.scenarios.releases import FIFTH
+from harness.scenarios.releases import PREVIOUS
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.replicas.disk_limit import LIMIT_PERCENT, DiskSizes
 from sluice.plan.replicas.move_selection import PlacementBrokers
@@ -24,7 +24,6 @@ from sluice.plan.replicas.reassignment_steps import ObservedReplicas
 from sluice.plan.replicas.rebalance_preview import preview_rebalance
 from sluice.plan.replicas.rebalance_types import RebalanceOptions
 
-RELEASE: Final = FIFTH
 BROKERS: Final = 30
 PARTITIONS: Final = 100_000
 THROTTLE: Final = 50 * 1024**2
@@ -133,7 +132,7 @@ def _peak(loads: Iterable[float]) -> float:
 
 
 def compare_planning() -> tuple[dict[str, float], dict[str, Any]]:
-    """The figures of the current code and of `RELEASE` in turns, and the measurements with each code's last plans."""
+    """The figures of the current code and the previous release, and the measurements with each one's last plans."""
     plans = {}
 
     def measure(code: str) -> dict[str, float]:
@@ -145,9 +144,9 @@ def compare_planning() -> tuple[dict[str, float], dict[str, Any]]:
             "all_s": round(sum(p["cpu_s"] for p in plans[code].values()), 2),
         }
 
-    comparison = compare_with_release(RELEASE, measure)
+    comparison = compare_with_release(measure)
     figures = {"plan_100000_vs_release": comparison.ratio("slowest_s"), "plan_100000_s": comparison.median("slowest_s")}
-    return figures, {"plans": plans[CURRENT], "plans_of_release": plans[RELEASE], "comparison": comparison.as_json()}
+    return figures, {"plans": plans[CURRENT], "plans_of_release": plans[PREVIOUS], "comparison": comparison.as_json()}
 
 
 if __name__ == "__main__":

@@ -1,1 +1,1 @@
-"""The benchmark of how long ``kubectl sluice`` commands take, compared with an earlier release and a lower bound."""
+"""The benchmark of how long ``kubectl sluice`` commands take, compared with the previous release and a lower bound."""

@@ -1,8 +1,8 @@
 """``python -m bench.commands``: the time of five commands, of shell completion, and of the start of two processes.
 
-The benchmark needs the running demo (``make demo``). In each case, release 0.5.0, the current code and the floor take
-turns (see `bench.earlier_release`), and the figures compare the medians of the elapsed times. All use the same Python
-and the same libraries, and are started without kubectl. The first run of each program isn't counted, because it
+The benchmark needs the running demo (``make demo``). In each case, the previous release, the current code and the floor
+take turns (see `bench.earlier_release`), and the figures compare the medians of the elapsed times. All use the same
+Python and the same libraries, and are started without kubectl. The first run of each program isn't counted, because it
 compiles the bytecode.
 
 A command's floor is a script that imports only the libraries that the command can't avoid, and sends the requests that
@@ -31,11 +31,11 @@ from rich.console import Console
 from rich.table import Table
 
 from bench.common import keep_part, print_figures
-from bench.earlier_release import CURRENT, find_checkout, select_code, take_turns
+from bench.earlier_release import CURRENT, SLOWDOWN_GOAL, find_checkout, select_code, take_turns
 from demo.quickstart import GROUP, NAMESPACE, REPLAY_NAME, SOURCE
 from harness.scenarios.environment import ROOT, connect
 from harness.scenarios.kubectl import Kubectl
-from harness.scenarios.releases import FIFTH
+from harness.scenarios.releases import PREVIOUS
 
 RESULTS: Final = ROOT / "bench" / "results" / "commands.json"
 COMMANDS: Final = {
@@ -55,9 +55,7 @@ STARTS: Final = {
     "operator_start": ("operator", "sluice.handlers.process"),
 }
 """The command of each process, and the module that it imports before it begins to work."""
-RELEASE_GOAL: Final = 0.5
-FLOOR_GOAL: Final = 1.2
-COMPLETION_GOAL: Final = 1.1
+AT_MOST: Final = {"commands_vs_release": SLOWDOWN_GOAL, "commands_vs_floor": 1.2, "completion_vs_release": 1.1}
 _SCRIPTS: Final = Path(sys.executable).parent
 _START: Final = """
 import importlib, sys
@@ -96,7 +94,7 @@ def prepare_cases(kubectl: Kubectl, folder: Path) -> dict[str, dict[str, TimedPr
     shared["KUBECONFIG"] = str(kubectl.kubeconfig)
     shared["PATH"] = f"{kubectl.binary.parent}{os.pathsep}{os.environ['PATH']}"
     shared["PYTHONPYCACHEPREFIX"] = str(folder / "bytecode")  # also for libraries that were installed without any
-    codes = {"release": FIFTH, "current": CURRENT}
+    codes = {"release": PREVIOUS, "current": CURRENT}
     sides = {side: {**shared, **select_code(code)} for side, code in codes.items()}
 
     def on_both_sides(words: Sequence[str | Path], expected: str) -> dict[str, TimedProgram]:
@@ -140,9 +138,9 @@ def compute_figures(seconds: Seconds) -> dict[str, float]:
     def compare(name: str, side: str) -> float:
         return median(seconds[name]["current"]) / median(seconds[name][side])
 
-    quick = [compare(name, "release") <= RELEASE_GOAL or compare(name, "floor") <= FLOOR_GOAL for name in COMMANDS]
     figures = {
-        "quick_commands": sum(quick),
+        "commands_vs_release": max(compare(name, "release") for name in COMMANDS),
+        "commands_vs_floor": max(compare(name, "floor") for name in COMMANDS),
         "completion_vs_release": max(compare(name, "release") for name in COMPLETIONS),
     }
     for name in (*COMMANDS, *STARTS):
@@ -160,7 +158,7 @@ def _count_requests(file: Path) -> dict[str, int]:
 
 
 def _make_table(seconds: Seconds) -> Table:
-    table = Table("median seconds", FIFTH, "current", "floor")
+    table = Table("median seconds", PREVIOUS, "current", "floor")
     for name, sides in seconds.items():
         table.add_row(name, *(f"{median(times):.2f}" for times in sides.values()))
     return table
@@ -177,12 +175,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         requests = {name: _count_requests(Path(folder, f"{name}.json")) for name in COMMANDS}
         seconds = measure_rounds(cases, options.rounds)
     figures = compute_figures(seconds)
-    keep_part(options.output, "commands", figures, {"release": FIFTH, "seconds": seconds, "requests": requests})
-    is_missed = {
-        "quick_commands": figures["quick_commands"] < len(COMMANDS),
-        "completion_vs_release": figures["completion_vs_release"] > COMPLETION_GOAL,
-    }
-    missed = list(filter(is_missed.get, is_missed))
+    keep_part(options.output, "commands", figures, {"release": PREVIOUS, "seconds": seconds, "requests": requests})
+    missed = [name for name, goal in AT_MOST.items() if figures[name] > goal]
     console = Console()
     console.print(_make_table(seconds))
     print_figures(console, figures, missed, options.output)

@@ -1,7 +1,7 @@
 """The operator's CPU time, memory and requests for many groups, and the error of the lag that it reports.
 
-Release 0.4.0 and the current code take turns, each time on new servers. CPU figures are medians, and the other figures
-are those of the current code's worst run.
+The previous release and the current code take turns, each time on new servers. CPU figures are medians, and the other
+figures are those of the current code's worst run.
 
 Each group has one member, reads the ten partitions of one of 100 topics, and has a lag objective with an error budget.
 Records arrive in bursts, at about 700 per second. The members use the classic group protocol, and commit offsets
@@ -32,7 +32,6 @@ from bench.groups.traffic import LONGEST_DELAY, TOPICS, Group, Traffic
 from bench.objects.clients import PATIENCE, side_by_side
 from bench.objects.operator import PAUSE
 from bench.objects.stage import CLUSTER, NAMESPACE, OperatorProcess, stage
-from harness.scenarios.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.engine.group.reconciler import REFRESH_SECONDS
 from sluice.kafka.admin.client import KafkaAdmin
@@ -55,13 +54,13 @@ Say = Callable[[str], None]
 
 
 def scale(count: int, rounds: int, results: GroupResults, say: Say) -> None:
-    """Measure with this many groups, with release 0.4.0 and with the current code in turns."""
+    """Measure with this many groups, with the previous release and with the current code in turns."""
 
     def run(code: str) -> dict[str, float]:
         with tempfile.TemporaryDirectory(prefix="sluice-bench-") as folder:
             return asyncio.run(_measure(count, code, Path(folder), say))
 
-    comparison = compare_with_release(FOURTH, run, rounds)
+    comparison = compare_with_release(run, rounds)
 
     def highest(figure: str) -> float:
         return max(run[figure] for run in comparison.runs[CURRENT])

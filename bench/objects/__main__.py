@@ -5,10 +5,10 @@ each request. A time runs from the first request until the last object is ``Read
 partition, one setting and ``deletionPolicy: Delete``, and each User has a password and two ACLs. The idle figures and
 the peak memory include the ten minutes after the Topics became ready.
 
-Release 0.4.0 and the current code take turns three times in two kinds of comparison. The part ``release`` compares the
-CPU time for creating, changing and deleting the Topics. The parts ``topics`` and ``many`` compare the CPU time of one
-idle minute after a restart. Both sides then list their objects once a minute instead of every ten minutes, so that the
-minute contains each kind of periodic work.
+The previous release and the current code take turns three times in two kinds of comparison. The part ``release``
+compares the CPU time for creating, changing and deleting the Topics. The parts ``topics`` and ``many`` compare the CPU
+time of one idle minute after a restart. Both sides then list their objects once a minute instead of every ten minutes,
+so that the minute contains each kind of periodic work.
 """
 
 import argparse

@@ -13,7 +13,6 @@ from bench.objects.operator import PAUSE, RESUME
 from bench.objects.results import Results
 from bench.objects.silence import silent_servers
 from bench.objects.stage import CLUSTER, NAMESPACE, OperatorProcess, Stage
-from harness.scenarios.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 
@@ -209,8 +208,8 @@ class Bench:
 
 
 async def _compare(run: Callable[[str], Coroutine[Any, Any, Mapping[str, float]]]) -> ReleaseComparison:
-    """Compare with release 0.4.0. The runs use this event loop, to which the clients of the servers belong."""
+    """Compare with the previous release. The runs use this event loop, to which the servers' clients belong."""
     loop = asyncio.get_running_loop()
     return await asyncio.to_thread(
-        compare_with_release, FOURTH, lambda code: asyncio.run_coroutine_threadsafe(run(code), loop).result()
+        compare_with_release, lambda code: asyncio.run_coroutine_threadsafe(run(code), loop).result()
     )

@@ -1,8 +1,9 @@
 """The operator's memory and CPU time while it drains one of 30 brokers that have 100,000 partitions.
 
-The cluster has three racks, and 5,000 topics with 20 partitions and three replicas each. Partitions contain up to
-2 MiB, disks are half full, and each move takes 1 to 8 seconds. Release 0.4.0 and the current code take turns, each time
-on new servers. CPU figures are medians, and the memory and the longest step are those of the current code's worst run.
+The cluster has three racks, and 5,000 topics with 20 partitions and three replicas each. Partitions contain up to 2
+MiB, disks are half full, and each move takes 1 to 8 seconds. The previous release and the current code take turns, each
+time on new servers. CPU figures are medians, and the memory and the longest step are those of the current code's worst
+run.
 
 The operator runs as a separate process with a real API server. Its probe is running, and its metrics are scraped every
 15 seconds. Pods are simulated, and no webhook is registered. Kafka is a stand-in in another process, which serves the
@@ -40,7 +41,6 @@ from harness.integration.served_crds import serve_crds
 from harness.integration.world import create_namespace
 from harness.local_kubernetes.embedded import control_plane
 from harness.processes.lifecycle import free_port
-from harness.scenarios.releases import FOURTH
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 from sluice.manifests import labels
@@ -85,7 +85,7 @@ def measure(options: argparse.Namespace) -> PartResult:
             "median_look_s": round(statistics.median(alone), 2),
         }
 
-    comparison = compare_with_release(FOURTH, run_drain, options.rounds)
+    comparison = compare_with_release(run_drain, options.rounds)
     shortfalls = []
     for measured in details:
         if (count := len(measured["reconciliations_cpu_s"])) < _LEAST_RECONCILIATIONS:

@@ -1,4 +1,4 @@
-"""``python -m bench.replay.against_release``: the worker's CPU time, with the current code and with an earlier release.
+"""``python -m bench.replay.against_release``: the worker's CPU time, with the current code and the previous release.
 
 Both take turns replaying the same topic over TLS, for a range that starts at a time. The result compares the medians
 of their runs, and isn't stored.
@@ -17,21 +17,20 @@ from bench.earlier_release import compare_with_release, select_code
 from bench.replay.__main__ import BROKER_CONFIG, copy, settle
 from bench.replay.inputs import ENCRYPTED, filled
 from bench.replay.listener import Listener, encrypted
-from harness.scenarios.releases import RELEASES, THIRD
+from harness.scenarios.releases import PREVIOUS
 from harness.servers.kafka import start_cluster
 
 
 def main() -> None:
     """Run the comparison."""
     parser = argparse.ArgumentParser(prog="python -m bench.replay.against_release", description=__doc__)
-    parser.add_argument("--release", choices=RELEASES[1:], default=THIRD, help="the commit of the release")
     parser.add_argument(
         "--pairs", type=int, default=8, help="number of pairs of runs, after a first pair that warms the broker up"
     )
     options = parser.parse_args()
     with (
         tempfile.TemporaryDirectory() as folder,
-        start_cluster(Path(folder) / "kafka", config=BROKER_CONFIG, jvm=JVM, tls=True, strict_ca=True) as kafka,
+        start_cluster(Path(folder) / "kafka", config=BROKER_CONFIG, jvm=JVM, tls=True) as kafka,
         filled(kafka.bootstrap, ENCRYPTED, ENCRYPTED.records),
     ):
         plain, tls, numbers = Listener(kafka.bootstrap), encrypted(kafka, Path(folder) / "user"), count()
@@ -41,9 +40,9 @@ def main() -> None:
             with patch.dict(os.environ, select_code(code)):
                 return asdict(copy("sluice-since-tls", plain, tls, ENCRYPTED, next(numbers)))
 
-        compare_with_release(options.release, measure, rounds=1)
-        comparison = compare_with_release(options.release, measure, options.pairs)
-    print(f"CPU time relative to {options.release}: {comparison.ratio('cpu_seconds')}")
+        compare_with_release(measure, rounds=1)
+        comparison = compare_with_release(measure, options.pairs)
+    print(f"CPU time relative to {PREVIOUS}: {comparison.ratio('cpu_seconds')}")
 
 
 if __name__ == "__main__":

@@ -6,8 +6,8 @@ The part ``search`` looks for a key and for a string in records of 200 B, with l
 batch contains the key, and only a few batches contain the string. ``topic search`` takes turns with kcat, which pipes
 keys and values into ``grep -F``. The tuned kcat uses larger queues and fetches.
 
-The part ``timeline`` draws a small and a large topic of 50 partitions, in turns with the plugin of release 0.3.0. Their
-CPU times are compared, because most of a timeline's time is the command's own CPU time.
+The part ``timeline`` draws a small and a large topic of 50 partitions, in turns with the plugin of the previous
+release. Their CPU times are compared, because most of a timeline's time is the command's own CPU time.
 """
 
 import argparse
@@ -34,9 +34,10 @@ from bench.common import JVM, keep_part, print_figures
 from bench.earlier_release import CURRENT, make_environment, take_turns
 from bench.replay.inputs import MAX_BATCH, PARTITIONS, Input, fill
 from bench.replay.measured import Run, Watch
-from bench.search.results import TIMELINE_RELEASE, WAYS, SearchResults, TimelineResults, describe_runs, list_misses
+from bench.search.results import WAYS, SearchResults, TimelineResults, describe_runs, list_misses
 from harness.integration.shared_api_server import start_shared_api_server
 from harness.integration.users import own_cluster
+from harness.scenarios.releases import PREVIOUS
 from harness.servers.kafka import KafkaCluster, start_cluster
 
 ROOT: Final = Path(__file__).parents[2]
@@ -172,7 +173,7 @@ def measure_search_part(scene: SearchScene, records: int, rounds: int) -> Search
 
 def measure_timeline_part(scene: SearchScene, records: int, rounds: int) -> TimelineResults:
     """Fill each topic, and draw it with both codes in turns. The first turn of each only warms the broker up."""
-    results, codes = TimelineResults(), (TIMELINE_RELEASE, CURRENT)
+    results, codes = TimelineResults(), (PREVIOUS, CURRENT)
     for topic, divisor in _DRAWN.items():
         fill_wide(scene.kafka.bootstrap, topic, records // divisor)
         for way in WAYS:
@@ -221,7 +222,7 @@ def main() -> None:
         (folder / "api").mkdir()
         with (
             start_shared_api_server(folder / "api") as kubeconfig,
-            start_cluster(folder / "kafka", config=_BROKER, jvm=JVM, tls=True, strict_ca=True) as kafka,
+            start_cluster(folder / "kafka", config=_BROKER, jvm=JVM, tls=True) as kafka,
         ):
             asyncio.run(measure(folder, kafka, kubeconfig, options))
 

@@ -10,9 +10,8 @@ from rich.table import Table
 
 from bench.earlier_release import CURRENT, SLOWDOWN_GOAL
 from bench.replay.measured import Run
-from harness.scenarios.releases import THIRD
+from harness.scenarios.releases import PREVIOUS
 
-TIMELINE_RELEASE: Final = THIRD
 WAYS: Final = ("config", "user")
 """The ways in which the command gets its credentials: from a file, or through Kubernetes."""
 _AT_LEAST: Final = {"key_vs_kcat": 1.25, "text_vs_kcat": 1.25}
@@ -70,7 +69,7 @@ class TimelineResults:
         ours = {(topic, way): taken for (topic, way, code), taken in seconds.items() if code == CURRENT}
         cpu = {names: median(run.cpu_seconds for run in runs) for names, runs in self.runs.items()}
         figures = {
-            "timeline_vs_release": max(cpu[*case, CURRENT] / cpu[*case, TIMELINE_RELEASE] for case in ours),
+            "timeline_vs_release": max(cpu[*case, CURRENT] / cpu[*case, PREVIOUS] for case in ours),
             "timeline_s": max(ours.values()),
             "timeline_with_config_s": max(taken for (_, way), taken in ours.items() if way == "config"),
             "timeline_rss_mb": max(run.rss_mb for case in ours for run in self.runs[*case, CURRENT]),

@@ -254,7 +254,6 @@ def start_cluster(
     voters: int | None = None,
     metrics: bool = False,
     hosts: Mapping[str, str] | None = None,
-    strict_ca: bool = False,
 ) -> KafkaCluster:
     """Format and start ``brokers`` nodes (ids from 0) and wait until all of them serve.
 
@@ -265,7 +264,6 @@ def start_cluster(
     that the (only) node listens at. ``jvm`` are its options: by default those with which it is up soonest. Without an
     authorizer in ``config`` everybody may do everything. ``metrics`` adds the reporters of Sluice's broker image.
     ``hosts`` are the names that listeners advertise instead of 127.0.0.1, with ``{id}`` for the node's id.
-    ``strict_ca`` makes the `CertificateAuthority` a strict one.
 
     A version of `WITH_ZOOKEEPER` gets one ZooKeeper. It has no ``scram``, ``features``, ``voters`` or ``metrics``.
     """
@@ -278,7 +276,7 @@ def start_cluster(
         ports = {name: free_port() for name in listeners if name != "CONTROLLER" or id < (voters or brokers)}
         nodes[id] = KafkaServer(id, folder / f"node-{id}", version, ports, jvm=jvm)
         nodes[id].metrics_port = free_port() if metrics else None
-    ca = CertificateAuthority("test CA", strict=strict_ca) if tls else None
+    ca = CertificateAuthority("test CA") if tls else None
     cluster = KafkaCluster(folder, version, kafka_uuid(), nodes, ca)
     zookeeper_port = free_port()
     for node in nodes.values():

@@ -29,14 +29,9 @@ def _pem(key: ec.EllipticCurvePrivateKey) -> str:
 
 
 class CertificateAuthority:
-    """A CA that lives as long as the test. Like many private CAs, it sets neither key usages nor key identifiers.
+    """A CA that lives as long as the test. Like many private CAs, it sets neither key usages nor key identifiers."""
 
-    A ``strict`` CA sets both. Releases up to 0.5.0 need that if they run on today's Python, whose default checks they
-    don't switch off.
-    """
-
-    def __init__(self, name: str, *, strict: bool = False) -> None:
-        self._is_strict = strict
+    def __init__(self, name: str) -> None:
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
         certificate = self._builder(self._name, self._key, ca=True).sign(self._key, hashes.SHA256())
@@ -56,7 +51,7 @@ class CertificateAuthority:
 
     def _builder(self, subject: x509.Name, key: ec.EllipticCurvePrivateKey, *, ca: bool) -> x509.CertificateBuilder:
         now = datetime.now(UTC)
-        builder = (
+        return (
             x509.CertificateBuilder()
             .subject_name(subject)
             .issuer_name(self._name)
@@ -65,14 +60,6 @@ class CertificateAuthority:
             .not_valid_before(now - timedelta(minutes=5))
             .not_valid_after(now + timedelta(days=2))
             .add_extension(x509.BasicConstraints(ca=ca, path_length=None), critical=True)
-        )
-        if not self._is_strict:
-            return builder
-        usage = x509.KeyUsage(True, False, False, False, False, ca, ca, False, False)
-        return (
-            builder.add_extension(usage, critical=True)
-            .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
-            .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()), critical=False)
         )
 
 

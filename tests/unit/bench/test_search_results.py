@@ -2,7 +2,8 @@
 
 from bench.earlier_release import CURRENT
 from bench.replay.measured import Run
-from bench.search.results import TIMELINE_RELEASE, SearchResults, TimelineResults, list_misses
+from bench.search.results import SearchResults, TimelineResults, list_misses
+from harness.scenarios.releases import PREVIOUS
 
 
 def test_figures_are_those_of_the_slower_way_and_the_worse_topic() -> None:
@@ -23,7 +24,7 @@ def test_a_timeline_misses_its_goal_if_any_case_is_slower_than_in_the_release() 
     results = TimelineResults()
     for way, ours, theirs in (("config", 1.2, 1.0), ("user", 2.0, 4.0)):
         results.runs["wide", way, CURRENT].append(Run(ours, ours / 2, 100))
-        results.runs["wide", way, TIMELINE_RELEASE].append(Run(theirs, theirs / 2, 900))
+        results.runs["wide", way, PREVIOUS].append(Run(theirs, theirs / 2, 900))
     figures = results.figures()
     assert figures == {
         "timeline_vs_release": 1.2,
