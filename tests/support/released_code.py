@@ -1,11 +1,12 @@
-"""Runs a function with the code of an earlier release, to show what that release makes of the data that we write now.
+"""Runs a function with the code of an earlier release, to show what that release stores, or makes of today's data.
 
 def read_groups(objects):
     from sluice.archive.repository import ArchiveRepository  # the release's
     ...
 assert run_in_release(read_groups, objects) == {"billing": 7}
 
-The default is the previous release, because that is the only one to which a rollback is supported.
+The default is the previous release, because its programs are the only ones that may run beside today's. An older
+release only writes data for today's code to read.
 """
 
 import inspect
@@ -19,10 +20,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.scenarios.releases import FOURTH, PREVIOUS, find_release_code, is_known
-
-OF_OTHER_REGIONS = (FOURTH, PREVIOUS)
-"""The oldest and the newest release that a standby in another region may still run."""
+from harness.scenarios.releases import PREVIOUS, find_release_code, is_known
 
 _PROGRAM = """
 import asyncio, inspect, pathlib, pickle, sys
@@ -67,13 +65,13 @@ def run_in_release(function, *arguments, commit=PREVIOUS):
         return pickle.loads(result.read_bytes())  # noqa: S301 - written by the process above
 
 
-def restore_in_release(objects, now, commit=PREVIOUS):
-    """Restore an archive with a release's operator and workers, at the Unix time ``now``.
+def restore_in_release(objects, now):
+    """Restore an archive with the previous release's operator and workers, at the Unix time ``now``.
 
     ``objects`` are those of a bucket without versions, by name. The result has the restore's ``status``, the
     ``records`` of each topic, and the values that are ``unread`` by each group.
     """
-    return run_in_release(_restore, objects, now, commit=commit)
+    return run_in_release(_restore, objects, now)
 
 
 def _restore(objects, now):

@@ -18,14 +18,14 @@ timed out, or that a previous operator sent, may arrive late. With a single key,
 The stage ``started`` gives a missing position its meaning. Before it, the operator can safely commit the start
 position. After it, the position has been lost, and starting over would copy records twice.
 
-Entries are kept forever, and an earlier release reads them after a rollback. Earlier releases ignore unknown fields at
-the top level of an entry, but reject them inside the plan. That is why `LedgerEntry.to_json` moves newer fields out of
-the plan, and why every new field has to be optional when it is read.
+Entries are kept forever, so every new field has to be optional when it is read. The previous release reads them too,
+for example in a standby's region after a promotion. It ignores unknown fields at the top level of an entry, but rejects
+them inside the plan.
 """
 
 import asyncio
 import json
-from collections.abc import AsyncGenerator, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Collection, Mapping
 from contextlib import aclosing
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
@@ -39,7 +39,7 @@ from sluice.api.replay_progress import ProblemRecords
 from sluice.api.replay_validation import InvalidRecord
 from sluice.journal.internal_topic import InternalTopic, InternalTopicState, compact_json
 from sluice.journal.ledger_copy import LedgerCopy
-from sluice.journal.ledger_rollback import add_end_times, hide_destinations, undo_rollback_changes
+from sluice.journal.ledger_rollback import undo_rollback_changes
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicDescription
@@ -47,7 +47,7 @@ from sluice.plan.offset_ranges import NO_OFFSETS, RangesByPartition, format_by_p
 from sluice.plan.records.record_redaction import redact_record_texts
 from sluice.plan.replay.handled_dead_letters import RedrivePosition, collect_handled, list_unrecorded
 from sluice.plan.replay.planning.earlier_replays import CarriedStart, ReplayHashes, list_origins
-from sluice.plan.replay.planning.gaps import count_with_gaps, list_planned_offsets, read_gaps, with_gaps
+from sluice.plan.replay.planning.gaps import list_planned_offsets, read_gaps, with_gaps
 from sluice.plan.replay.position.expression_problems import count_unevaluated
 from sluice.plan.replay.position.offset_metadata import NOTHING, NUMBERS, Counts
 from sluice.schema.schema import NO_SCHEMAS, Schemas
@@ -60,22 +60,7 @@ CONFIG: Final = ((_POLICY, "compact"), ("retention.ms", "-1"))
 _LONG: Final = 64 * 1024
 """Entries of at least this many characters are parsed in a thread."""
 _BESIDE_PLAN: Final = ("expressionRules", "warningCodes", "gaps")
-"""Fields of the plan that are stored at the top level of an entry, where earlier releases ignore them."""
-_SCHEMA_FIELDS: Final = dict.fromkeys(
-    ("schemaHash", "sourceSchemaHash", "targetSchemaHash", "targetPartitions", "residency")
-)
-_FIRST_PLAN: Final[Mapping[str, Any]] = {
-    **dict.fromkeys(("hash", "plannedAt", "sourceTopicId", "targetTopicId", "fromTime", "toTime", "deadLetterTopicId")),
-    **dict.fromkeys(("offsets", "warnings")),
-    **_SCHEMA_FIELDS,
-    "topics": dict.fromkeys(("source", "sourceId", "target", "targetId", "offsets", *_SCHEMA_FIELDS)),
-    "destinations": dict.fromkeys(("origin", "originId", "target", "targetId", "partitions")),
-    "partitions": dict.fromkeys(("topic", "partition", "start", "end", "shard", "fromTime", "toTime")),
-    "sharing": dict.fromkeys(("epoch", "parallelism", "shards", "left", "producers")),
-}
-"""The fields of a plan that the first release knows, each with its nested fields."""
-_VERSION_LISTS: Final = ("droppedFields", "defaultedFields", "notes", "unlisted")
-"""Fields in a plan's ``schemaMap`` that release 0.3.0 would refuse after a rollback, and so are stored apart."""
+"""Fields of the plan that are stored at the top level of an entry. Release 0.6.0 fails on them inside the plan."""
 
 
 class LedgerState(StrEnum):
@@ -112,7 +97,7 @@ class LedgerEntry:
     counts: Counts = NOTHING
     invalid_records: tuple[InvalidRecord, ...] = ()
     schemas: tuple[Schemas, ...] = (NO_SCHEMAS,)
-    """Schemas of the values, for each source topic. An ended replay stores none: earlier releases can't read some."""
+    """Schemas of the values, for each source topic. An ended replay stores none, because no worker needs them."""
     successor: str | None = None
     """Key of the replay that took over the remaining range of this cancelled replay."""
     likeness: ReplayHashes | None = None
@@ -179,13 +164,10 @@ class LedgerEntry:
         """A copy of the entry for a dismissal that gives up only the offsets of its plan, and nothing before them.
 
         The transaction ``markers`` that follow those offsets stop waiting too, but aren't counted as dead letters.
-        Release 0.5.0 doesn't know gaps, and would give up everything between a partition's start and end. So the gaps
-        count as filtered, for which that release gives up nothing.
         """
-        unchosen = count_with_gaps(plan) - plan.offsets
         planned = list_planned_offsets(plan)
         handled = {number: offsets | markers.get(number, NO_OFFSETS) for number, offsets in planned.items()}
-        return replace(self, plan=plan, from_waiting=False, counts=Counts(filtered=unchosen), handled=handled)
+        return replace(self, plan=plan, from_waiting=False, handled=handled)
 
     def apply_counts(self, measured: ReplayProgress) -> ReplayProgress:
         """A copy of ``measured`` with this entry's record counts and invalid records."""
@@ -196,9 +178,9 @@ class LedgerEntry:
 
     def to_json(self) -> str:
         """Serialize the entry as the value of its record in the ledger topic. Unset fields are left out."""
-        fields: dict[str, Any] = {"state": self.state.value, "uid": self.uid}
-        fields |= _serialize_plan_fields(self.plan)
-        self._prepare_for_rollback(fields)
+        plan = self.plan.manifest()
+        beside_plan = {name: plan.pop(name) for name in _BESIDE_PLAN if name in plan}
+        fields: dict[str, Any] = {"state": self.state.value, "uid": self.uid, "plan": plan, **beside_plan}
         fields |= {"maxBatchBytes": self.max_batch_bytes, "at": self.at}
         for name in NUMBERS:
             count = getattr(self.counts, name)
@@ -210,18 +192,10 @@ class LedgerEntry:
             fields["expressionProblems"] = [
                 problem.model_dump(mode="json", by_alias=True, exclude_none=True) for problem in self.problems
             ]
-        if self.state in (LedgerState.PLANNED, LedgerState.STARTED):
-            fields |= _serialize_schemas(self.schemas)
+        if self.state in (LedgerState.PLANNED, LedgerState.STARTED) and self.schemas != (NO_SCHEMAS,):
+            fields["schemas"] = [schemas.as_json() for schemas in self.schemas]
         fields |= {name: value for name, value in self._list_optional_fields().items() if value is not None}
         return compact_json(fields)
-
-    def _prepare_for_rollback(self, fields: dict[str, Any]) -> None:
-        is_planned = self.state is LedgerState.PLANNED
-        is_dismissal = self.plan.destinations == []
-        if is_dismissal or not is_planned:  # if release 0.5.0 starts a Redrive, it reads the gaps too
-            add_end_times(fields, self.plan)
-        if is_planned and is_dismissal and self.from_waiting is False:  # its ReplayJob has positions
-            hide_destinations(fields)
 
     def _list_optional_fields(self) -> dict[str, Any]:
         """The stored names of the optional fields, each with None if it is to be left out."""
@@ -247,14 +221,7 @@ class LedgerEntry:
         """Parse the value of a ledger record; raise `ValueError` if it is malformed."""
         value: dict[str, Any] = json.loads(text)
         try:
-            # The plan is stored in several fields, so that earlier releases can read it. Join them again.
-            for mapping, version_lists in zip(
-                _list_versions(value.get("planMore", {})), value.get("versionLists", ()), strict=False
-            ):
-                mapping |= version_lists
-            beside_plan = {name: value.get(name) for name in _BESIDE_PLAN}
-            undo_rollback_changes(value)
-            plan = parse_stored_plan(value["plan"], {**value.get("planMore", {}), **beside_plan})
+            plan = _parse_plan(value)
             return cls(
                 key=key,
                 state=LedgerState(value["state"]),
@@ -266,6 +233,7 @@ class LedgerEntry:
                     records=value["records"], bytes=value["bytes"], **{name: value.get(name, 0) for name in NUMBERS[2:]}
                 ),
                 invalid_records=tuple(map(InvalidRecord.model_validate, value.get("invalidRecords", ()))),
+                # Releases up to 0.6.0 store the schemas of a single topic at the top level.
                 schemas=tuple(map(Schemas.read, value.get("schemas", [value]))),
                 successor=value.get("successor"),
                 likeness=ReplayHashes.read(value["likeness"]) if "likeness" in value else None,
@@ -319,12 +287,6 @@ def _is_rewind(text: str) -> bool:
 def _serialize_invalid_record(record: InvalidRecord) -> dict[str, Any]:
     """The ledger's form of an invalid record, without the record's contents, since entries stay for ever."""
     return redact_record_texts(record.manifest(), record_texts(InvalidRecord))
-
-
-def _serialize_schemas(schemas: Sequence[Schemas]) -> dict[str, Any]:
-    """Serialize schemas for a ledger entry. A single topic's stand at the top level, where older releases look."""
-    documents = [schema.as_json() for schema in schemas]
-    return documents[0] if len(documents) == 1 else {"schemas": documents}
 
 
 def _record_key(state: LedgerState, key: str) -> str:
@@ -509,74 +471,23 @@ def _check_policy(kept: InternalTopicState) -> None:
         )
 
 
-def serialize_plan(plan: ReplayPlan) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Split a replay's plan into the fields that the first release knows, and the newer ones, stored beside them.
+def _parse_plan(fields: dict[str, Any]) -> ReplayPlan:
+    """Parse the plan in the ``fields`` of an entry.
 
-    The first release refuses a plan with unknown fields, and reads the ledger again after a rollback.
+    Releases up to 0.6.0 store parts of the plan in ``planMore`` and ``versionLists``, which are joined here.
     """
-    return _split_fields(plan.manifest(), _FIRST_PLAN)
-
-
-def parse_stored_plan(plan: Mapping[str, Any], more: Mapping[str, Any]) -> ReplayPlan:
-    """Rebuild a replay's plan from the two parts of `serialize_plan`; raise `ValueError` if they are malformed."""
-    return ReplayPlan.model_validate(_join_fields(plan, more))
-
-
-def _serialize_plan_fields(plan: ReplayPlan) -> dict[str, Any]:
-    """The fields of a ledger entry that contain its plan.
-
-    Earlier releases reject unknown fields inside a plan, and have to read the entry after a rollback. So ``plan`` has
-    only the first release's fields, and newer ones are moved to ``planMore``, to ``versionLists`` or to the top level.
-    """
-    known, more = serialize_plan(plan)
-    if plan.gaps and plan.destinations:
-        # An earlier release that continues this Redrive reads the gaps too, and measures its progress by this number.
-        known["offsets"] = count_with_gaps(plan)
-    version_lists = []
-    for row in _list_versions(more):
-        moved = {name: row.pop(name) for name in _VERSION_LISTS if name in row}
-        version_lists.append(moved)
-    beside = {name: more.pop(name) for name in _BESIDE_PLAN if name in more}
-
-    fields: dict[str, Any] = {"plan": known}
-    if more:
-        fields["planMore"] = more
-    if any(version_lists):
-        fields["versionLists"] = version_lists
-    return fields | beside
+    more = fields.get("planMore", {})
+    for mapping, version_lists in zip(_list_versions(more), fields.get("versionLists", ()), strict=False):
+        mapping |= version_lists
+    undo_rollback_changes(fields)
+    beside_plan = {name: fields[name] for name in _BESIDE_PLAN if name in fields}
+    return ReplayPlan.model_validate(_join_fields(fields["plan"], more) | beside_plan)
 
 
 def _list_versions(more: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """The entries of all ``schemaMap`` in the newer part of a serialized plan."""
+    """The entries of all ``schemaMap`` in an entry's ``planMore``."""
     parts = (more, *more.get("topics", ()))
     return [row for part in parts for row in part.get("schemaMap", ())]
-
-
-def _split_fields(value: Mapping[str, Any], known: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Split a serialized model into the fields that ``known`` lists and all other fields, keeping the nesting of both.
-
-    ``known`` maps a field's name to None if the entire field is known, or otherwise to the known fields inside it.
-    A list is split item by item, so the two resulting lists have the same indexes.
-    """
-    known_part: dict[str, Any] = {}
-    newer_part: dict[str, Any] = {}
-    for name, part in value.items():
-        if name not in known:
-            newer_part[name] = part
-            continue
-        known_inside = known[name]
-        if known_inside is None:
-            known_part[name] = part
-        elif isinstance(part, list):
-            split_items = [_split_fields(item, known_inside) for item in part]
-            known_part[name] = [item for item, _ in split_items]
-            if any(rest for _, rest in split_items):
-                newer_part[name] = [rest for _, rest in split_items]
-        else:
-            known_part[name], rest = _split_fields(part, known_inside)
-            if rest:
-                newer_part[name] = rest
-    return known_part, newer_part
 
 
 def _join_fields(first: Any, more: Any) -> Any:

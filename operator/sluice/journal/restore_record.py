@@ -22,20 +22,6 @@ STANDBY_KEY: Final = b"standby"
 """The key of a standby's record, which is in the same topic."""
 _CONFIG: Final = (("cleanup.policy", "compact"),)
 _PART_BYTES: Final = 400_000
-_ADDED_TO_STATUS: Final = (
-    "bytes",
-    "total_bytes",
-    "largest_topics",
-    "bytes_per_second",
-    "seconds_left",
-    "missing",
-    "standby",
-    "applications",
-    "missing_offsets",
-    "timeline",
-    "left_behind",
-)
-"""Release 0.3.0 refuses a status with other fields than its own, so these are stored beside the status."""
 
 
 class RestoreStage(StrEnum):
@@ -64,21 +50,15 @@ _RECORD: Final = TypeAdapter(RestoreRecord)
 
 def encode_record(record: RestoreRecord) -> bytes:
     """A record as JSON."""
-    document = _RECORD.dump_python(record, mode="json")
-    standby = document["status"]["standby"]
-    if standby is not None:
-        # Earlier releases refuse these fields, which only apply before a promotion.
-        del standby["long_transactions"], standby["lost_on_primary"]
-    document["added_to_status"] = {name: document["status"].pop(name) for name in _ADDED_TO_STATUS}
-    return json.dumps(document, separators=(",", ":")).encode()
+    return _RECORD.dump_json(record)
 
 
 def decode_record(data: bytes) -> RestoreRecord:
     """The reverse of `encode_record`, for records of any release. Raises `ValueError` if it is malformed."""
     try:
         document = json.loads(data)
-        added = document.get("added_to_status", {})
-        document["status"] |= {name: added[name] for name in _ADDED_TO_STATUS if name in added}
+        # Releases 0.4.0 to 0.6.0 store some fields of the status beside it.
+        document["status"] |= document.get("added_to_status", {})
     except (AttributeError, KeyError, TypeError) as error:
         raise ValueError(f"the restore's saved state in Kafka is malformed: {error!r}") from error
     return _RECORD.validate_python(document)

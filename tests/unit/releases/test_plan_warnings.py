@@ -1,4 +1,4 @@
-"""Plans of releases up to 0.4.0 have warnings without codes, and the previous release must read the codes of today.
+"""Plans of releases up to 0.4.0 have warnings without codes, which get their codes when they are read.
 
 ``plan_warnings.json`` has texts that the code of each release wrote, by commit and by the code that they get today.
 """
@@ -26,7 +26,6 @@ from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
 from sluice.plan.replay.rewind.plan_status import rewind_status
 from sluice.plan.warnings.stored_warnings import read_warnings, with_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
-from tests.support.released_code import run_in_release
 from tests.unit.plan.replay.planning.plan_inputs import NOW, make_input, spec
 
 WITHOUT_CODES = (FIRST, SECOND, THIRD, FOURTH)
@@ -90,42 +89,3 @@ def test_a_replay_that_an_earlier_release_planned_ends_with_what_its_plan_warned
 def test_a_plan_keeps_its_hash_when_its_warnings_get_codes():
     plan = plan_replay(spec(), [make_input(SourcePartition(earliest=0, stable=900, latest=900))], NOW).plan
     assert with_plan_hash(spec(), with_warnings(plan, list_written(FOURTH))).hash == plan.hash
-
-
-def read_and_store_again(entry, rewind_entry, status):
-    from sluice.api.reading import read_what_is_known
-    from sluice.api.replay import ReplayJobStatus
-    from sluice.journal.ledger import LedgerEntry
-    from sluice.journal.rewind_ledger import RewindEntry
-    from sluice.plan.replay.planning.frozen_plan import with_plan_hash
-    from sluice.plan.replay.planning.range_warnings import describe_curtailed_range
-    from tests.unit.plan.replay.planning.plan_inputs import spec  # the release's own module
-
-    parsed = LedgerEntry.from_json("key", entry)
-    return {
-        "hash": with_plan_hash(spec({"from": {"offset": 3}}), parsed.plan).hash,
-        "outcome": describe_curtailed_range(parsed.plan),
-        "entry": parsed.to_json(),
-        "rewind": RewindEntry.from_json("key", rewind_entry).to_json(),
-        "status": read_what_is_known(ReplayJobStatus, status).manifest(),
-    }
-
-
-def test_the_previous_release_acts_on_todays_plan_after_a_rollback_and_keeps_its_codes():
-    plan = plan_replay(
-        spec({"from": {"offset": 3}}), [make_input(SourcePartition(earliest=5, stable=900, latest=950))], NOW
-    ).plan
-    warnings = read_warnings(plan)
-    assert plan.warning_codes == ["StartDeleted", "OpenTransaction"]
-    rewind = RewindPlan(group="billing", planned_at=NOW, snapshot="", moves=(), topic_ids={}, warnings=tuple(warnings))
-    status = {"plan": plan.manifest(), "rewind": rewind_status(rewind, snapshot=False).manifest()}
-
-    found = run_in_release(read_and_store_again, store_in_ledger(plan), store_rewind_in_ledger(rewind), status)
-
-    assert found["hash"] == plan.hash
-    assert found["outcome"] == describe_curtailed_range(plan)
-    assert {field: found["status"][field] for field in status} == status
-    assert read_warnings(LedgerEntry.from_json("key", found["entry"]).plan) == warnings
-    assert RewindEntry.from_json("key", found["rewind"]).plan == rewind
-    assert read_warnings(ReplayPlan.model_validate(found["status"]["plan"])) == warnings
-    assert read_warnings(RewindStatus.model_validate(found["status"]["rewind"])) == warnings

@@ -1,7 +1,8 @@
-"""The approvals of a failover survive an upgrade from the previous release, and a rollback to it."""
+"""The approvals of a failover survive an upgrade from release 0.5.0."""
 
 from pydantic import TypeAdapter
 
+from harness.scenarios.releases import FIFTH
 from sluice.api.restore import RestoreFrom
 from sluice.plan.standby.promotion import hash_promotion
 from sluice.plan.standby.record import StandbyRecord
@@ -9,18 +10,18 @@ from sluice.plan.standby.request_changes import list_extended_plans, track_promo
 from tests.support.released_code import run_in_release
 
 RECORDS = TypeAdapter(StandbyRecord)
-RECORD = StandbyRecord(
-    archive="main",
-    archive_id="id",
-    timeline=1,
-    primary_kafka_id="east",
-    kafka_id="west",
-    parallelism=1,
-    start_time="",
-    approval=None,
-    cancellations=2,
-    random_id="s1",
-)
+RECORD = {
+    "archive": "main",
+    "archive_id": "id",
+    "timeline": 1,
+    "primary_kafka_id": "east",
+    "kafka_id": "west",
+    "parallelism": 1,
+    "start_time": "",
+    "approval": None,
+    "cancellations": 2,
+    "random_id": "s1",
+}
 FAILOVER = {
     "archive": {"name": "main"},
     "follow": True,
@@ -29,7 +30,7 @@ FAILOVER = {
 }
 
 
-def track_and_hash(manifest, stored):
+def track_and_hash(manifest, fields):
     from pydantic import TypeAdapter
 
     from sluice.api.restore import RestoreFrom
@@ -38,12 +39,12 @@ def track_and_hash(manifest, stored):
 
     records = TypeAdapter(StandbyRecord)
     spec = RestoreFrom.model_validate(manifest)
-    record = promotion.track_promotion_request(spec, records.validate_json(stored))
+    record = promotion.track_promotion_request(spec, StandbyRecord(**fields))
     return records.dump_json(record), promotion.hash_promotion(spec, record)
 
 
-def test_a_request_keeps_its_hash_and_can_be_extended_across_an_upgrade_and_a_rollback():
-    stored, plan = run_in_release(track_and_hash, FAILOVER, RECORDS.dump_json(RECORD))
+def test_a_request_keeps_its_hash_and_can_be_extended_across_an_upgrade():
+    stored, plan = run_in_release(track_and_hash, FAILOVER, RECORD, commit=FIFTH)
     spec = RestoreFrom.model_validate(FAILOVER)
     record = track_promotion_request(spec, RECORDS.validate_json(stored), {})
     assert hash_promotion(spec, record) == plan
@@ -52,6 +53,4 @@ def test_a_request_keeps_its_hash_and_can_be_extended_across_an_upgrade_and_a_ro
     spec = RestoreFrom.model_validate(with_more)
     record = track_promotion_request(spec, record, {})
     assert list_extended_plans(record) == [plan]
-    assert (
-        run_in_release(track_and_hash, with_more, RECORDS.dump_json(record))[1] == hash_promotion(spec, record) != plan
-    )
+    assert hash_promotion(spec, record) != plan

@@ -1,7 +1,6 @@
-"""Earlier releases get the right results from what today's code stores.
+"""The previous release gets the right results from what today's code stores.
 
-The previous release reads all of it after a rollback. Older releases still run in other regions, and in workers that
-outlive an upgrade.
+That release still runs in other regions, in workers that outlive an upgrade, and in the operator's old replicas.
 """
 
 import time
@@ -10,10 +9,9 @@ from dataclasses import replace
 import pytest
 from pydantic import TypeAdapter
 
-from harness.scenarios.releases import FOURTH, PREVIOUS
 from sluice.api.standby import PromotionMode
 from sluice.engine.standby.workers import build_standby_assignment
-from sluice.journal.restore_record import RestoreRecords, encode_record
+from sluice.journal.restore_record import RestoreRecords, RestoreStage, decode_record, encode_record
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.record import (
@@ -27,8 +25,15 @@ from sluice.plan.standby.record import (
 )
 from sluice.worker.assignment import KafkaAccess
 from tests.support.commit_metadata import commit_of_streams
-from tests.support.released_code import OF_OTHER_REGIONS, restore_in_release, run_in_release
-from tests.unit.engine.restore.restores import advance, archive_kafka, read_records, read_unconsumed, story
+from tests.support.released_code import restore_in_release, run_in_release
+from tests.unit.engine.restore.restores import (
+    advance,
+    archive_kafka,
+    lose_everything,
+    read_records,
+    read_unconsumed,
+    story,
+)
 from tests.unit.engine.standby.standbys import close_primary, find_topic_id, promote, start_standby
 from tests.unit.engine.topic.retention import KEY, make_retention_world, put_topic, reconcile_later
 from tests.unit.worker.archiver.repartitioning import REPARTITION, process_and_purge
@@ -38,24 +43,22 @@ def copy_objects(world):
     return {name: world.bucket().read(name) for name in world.bucket().objects}
 
 
-@pytest.mark.parametrize("commit", OF_OTHER_REGIONS)
 @story
-async def test_an_earlier_release_restores_an_archive(world, commit):
+async def test_the_previous_release_restores_an_archive(world):
     world.kafka.commit("billing", {("orders", 0): commit_of_streams(7, 5000)})
     world.bucket().versioned = False
     await archive_kafka(world)
-    restored = restore_in_release(copy_objects(world), time.time(), commit)
+    restored = restore_in_release(copy_objects(world), time.time())
     assert restored["status"]["phase"] == "Completed"
     assert restored["records"] == {"orders": read_records(world.kafka)}
     assert restored["unread"] == {group: read_unconsumed(world.kafka, group) for group in ("billing", "mail")}
 
 
-@pytest.mark.parametrize("commit", OF_OTHER_REGIONS)
 @story
-async def test_an_earlier_release_reads_the_handover_of_a_switchover(world, commit):
+async def test_the_previous_release_reads_the_handover_of_a_switchover(world):
     async def read_handover(objects):
+        from harness.simulation.bucket import MemoryBucket, make_root_key
         from sluice.archive.repository import ArchiveRepository
-        from tests.simulation.bucket import MemoryBucket, make_root_key
 
         bucket = MemoryBucket(versioned=False)
         for name, data in objects.items():
@@ -72,46 +75,30 @@ async def test_an_earlier_release_reads_the_handover_of_a_switchover(world, comm
     await advance(world)
     orders = find_topic_id(primary, "orders")
     expected = ("Promoted", {orders: {0: 11, 1: 0}}, {orders: {0: 17, 1: 2, 2: 0}})
-    assert run_in_release(read_handover, copy_objects(world), commit=commit) == expected
-
-
-async def archive_with_a_tail(world):
-    """Archive a record behind an open transaction. Return the records and the group's unread values from before."""
-    world.bucket().versioned = False
-    await archive_kafka(world)
-    before = read_records(world.kafka), read_unconsumed(world.kafka, "billing")
-    world.kafka.produce("orders", 1, b"open", transaction=world.kafka.begin("flink", timeout_ms=900_000))
-    world.kafka.produce("orders", 1, b"behind")
-    world.kafka.commit("billing", {("orders", 0): 15})
-    await archive_kafka(world)
-    return before
-
-
-@story
-async def test_release_0_4_0_ignores_a_tail_and_moves_the_groups_back(world):
-    records, unread = await archive_with_a_tail(world)
-    restored = restore_in_release(copy_objects(world), time.time(), FOURTH)
-    assert (restored["records"], restored["unread"]["billing"]) == ({"orders": records}, unread)
-    assert "before an open transaction" in " ".join(restored["status"]["warnings"])
+    assert run_in_release(read_handover, copy_objects(world)) == expected
 
 
 @story
 async def test_the_previous_release_restores_a_tail(world):
-    await archive_with_a_tail(world)
+    world.bucket().versioned = False
+    await archive_kafka(world)
+    world.kafka.produce("orders", 1, b"open", transaction=world.kafka.begin("flink", timeout_ms=900_000))
+    world.kafka.produce("orders", 1, b"behind")
+    world.kafka.commit("billing", {("orders", 0): 15})
+    await archive_kafka(world)
     restored = restore_in_release(copy_objects(world), time.time())
     assert [value for _, value, _, _ in restored["records"]["orders"][1]] == [b"c 0", b"c 1", b"behind"]
     assert restored["unread"]["billing"]["orders", 0] == read_unconsumed(world.kafka, "billing")["orders", 0]
 
 
-@pytest.mark.parametrize("commit", OF_OTHER_REGIONS)
 @story
-async def test_an_earlier_release_restores_a_repartition_topic_whose_purged_offsets_are_in_empty_chunks(world, commit):
+async def test_the_previous_release_restores_a_repartition_topic_whose_purged_offsets_are_in_empty_chunks(world):
     world.bucket().versioned = False
     world.kafka.create_topic(REPARTITION, 1, {"retention.ms": "-1"})
     for _ in range(3):
         process_and_purge(world.kafka)
         await archive_kafka(world)
-    restored = restore_in_release(copy_objects(world), time.time(), commit)
+    restored = restore_in_release(copy_objects(world), time.time())
     assert restored["status"]["phase"] == "Completed"
     assert restored["unread"]["shop"] == read_unconsumed(world.kafka, "shop")
 
@@ -145,8 +132,7 @@ def make_record_of_a_failover():
     return replace(record, promotion=ApprovedPromotion(request=request, approval=None, commit=8, last_commit=9))
 
 
-@pytest.mark.parametrize("commit", [FOURTH, PREVIOUS])
-def test_a_worker_of_an_earlier_release_reads_its_assignment_and_its_note(commit):
+def test_a_worker_of_the_previous_release_reads_its_assignment_and_its_note():
     def read(assignment, note):
         from sluice.plan.replay.position.restore_stall_reason import RestoreNote
         from sluice.worker.assignment import Assignment
@@ -156,7 +142,7 @@ def test_a_worker_of_an_earlier_release_reads_its_assignment_and_its_note(commit
     record = make_record_of_a_failover()
     assignment = build_standby_assignment(record, "demo", "run", KafkaAccess(()), {"state": 1000}).to_json()
     note = RestoreNote(commit=4, points_commit=9).to_text()
-    assert run_in_release(read, assignment, note, commit=commit) == ([3], (0, False, None, 4, None, "", False))
+    assert run_in_release(read, assignment, note) == ([3], (0, False, None, 4, None, "", False))
 
 
 def test_the_previous_release_reads_the_record_of_a_standby():
@@ -177,24 +163,41 @@ def test_the_previous_release_reads_the_record_of_a_standby():
     assert run_in_release(read, stored) == ((0, 5, 3, 0), True, 9)
 
 
-@story
-async def test_the_previous_release_reads_the_record_of_a_cluster_that_has_failed_over(world):
-    def read(stored):
-        from sluice.journal.restore_record import decode_record
+async def restore_cluster(world):
+    await archive_kafka(world)
+    await lose_everything(world)
+    await advance(world)
 
-        return decode_record(stored).status.standby.state.value
 
+async def fail_over(world):
     await start_standby(world)
     promote(world, "Failover")
     await advance(world)
+
+
+@pytest.mark.parametrize("recover", [restore_cluster, fail_over])
+@story
+async def test_the_previous_release_reads_the_complete_record_of_a_restore(world, recover):
+    def read(stored):
+        from pydantic import TypeAdapter
+
+        from sluice.journal.restore_record import RestoreRecord, decode_record
+
+        return TypeAdapter(RestoreRecord).dump_json(decode_record(stored))
+
+    await recover(world)
     record = await RestoreRecords(await world.admin(), lambda: None).read()
-    assert run_in_release(read, encode_record(record)) == "Promoted"
+    assert record.stage is RestoreStage.ENDED
+
+    understood = run_in_release(read, encode_record(record))
+
+    assert decode_record(understood) == record
 
 
 async def test_the_previous_release_takes_the_rules_of_topics_in_the_ledger_for_no_replay():
     async def read_ledger(records, topic_id):
+        from harness.simulated_engine.world import World
         from sluice.journal.ledger import Ledger
-        from tests.unit.engine.world import World
 
         ledger = Ledger(World().connect(), lambda: None)
         for key, value in records.items():

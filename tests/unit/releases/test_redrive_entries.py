@@ -1,6 +1,5 @@
-"""The ledger entries of Redrives, across an upgrade from release 0.4.0, and a rollback to the previous release."""
+"""The ledger entries of Redrives, across an upgrade from release 0.4.0."""
 
-from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
@@ -8,7 +7,6 @@ import pytest
 from harness.scenarios.releases import FOURTH
 from sluice.api.objects import Key
 from sluice.api.replay_redrive import Destination
-from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.replay.planning.earlier_replays import EarlierReplay, ReplayHashes
 from sluice.plan.replay.planning.frozen_plan import empty_plan
 from sluice.plan.replay.planning.redrive_start_offsets import RedriveSource
@@ -55,29 +53,3 @@ def test_a_redrive_of_waiting_dead_letters_is_recognized_by_its_hash(hashes_by_s
         key="shop/morning/v1/h", plan=plan, at="", copied={}, likeness=ReplayHashes.read(hashes_by_start[start])
     )
     assert has_waiting_spec(earlier, TOPIC) is is_waiting
-
-
-def test_after_a_rollback_a_dismissal_is_readable_and_a_stop_isnt_taken_for_final_positions():
-    def read_entries(texts):
-        from sluice.journal.ledger import LedgerEntry
-
-        entries = [LedgerEntry.from_json("key", text) for text in texts]
-        return [(entry.state.value, entry.positions, entry.stopped_at) for entry in entries]
-
-    stopped = LedgerEntry(
-        key="key",
-        state=LedgerState.STARTED,
-        uid="uid",
-        plan=PLAN,
-        max_batch_bytes=0,
-        at="",
-        stopped_at=(7,),
-        from_waiting=True,
-    )
-    dismissal = replace(
-        stopped, state=LedgerState.COMPLETED, stopped_at=(), plan=PLAN.model_copy(update={"destinations": []})
-    )
-    assert run_in_release(read_entries, [stopped.to_json(), dismissal.to_json()]) == [
-        ("started", (), (7,)),
-        ("completed", (), ()),
-    ]

@@ -11,8 +11,7 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.times import format_time
-from tests.support.released_code import run_in_release
-from tests.unit.engine.hold.holds import make_hold_world, no_pauses, policy, put_hold, release, world
+from tests.unit.engine.hold.holds import no_pauses, policy, put_hold, release, world
 from tests.unit.engine.window.backups import back_up
 
 __all__ = ["no_pauses", "world"]
@@ -189,26 +188,3 @@ async def test_a_reset_is_found_although_a_partition_has_had_no_leader_since_the
     reset(world)
     await world.settle(key)
     assert world.condition(key) == BROKEN
-
-
-async def test_the_previous_release_keeps_a_broken_hold_in_force_and_its_record_for_the_next_upgrade():
-    async def reconcile(status):
-        from tests.unit.engine.hold.holds import make_hold_world, policy, put_hold
-        from tests.unit.engine.world import keep_unknown_fields
-
-        world = make_hold_world()
-        keep_unknown_fields(world.kubernetes, "RetentionHold")
-        key = put_hold(world)
-        world.install()
-        await world.settle(key)
-        world.merge(key, {"status": status})
-        await world.settle(key)
-        return world.status(key), policy(world)
-
-    world = make_hold_world()
-    key = await hold_topics(world)
-    reset(world)
-    await world.settle(key)
-    broken = {field: world.status(key)[field] for field in ("policyResetAt", "conditions")}
-    status, policy_there = run_in_release(reconcile, broken)
-    assert (status["policyResetAt"], policy_there) == (broken["policyResetAt"], "")

@@ -100,8 +100,6 @@ async def test_a_replay_of_this_release_gets_new_workers_even_after_its_ledger_e
     await start_replay(world, **where("value.id > 0"))
     planned, started = (world.traces.ledger[state] for state in (LedgerState.PLANNED, LedgerState.STARTED))
     assert started.plan.hash == planned.plan.hash, "approvals stay valid"
-    stored = json.loads(started.to_json())
-    assert "expressionRules" not in json.dumps([stored["plan"], stored.get("planMore")]), "0.3.0 would refuse it"
     world.traces.ledger.clear()
     world.restart()
     await lose_workers(world)

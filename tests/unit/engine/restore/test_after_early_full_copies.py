@@ -9,7 +9,7 @@ from harness.simulation.bucket import make_root_key
 from sluice.archive.catalog import missing_objects
 from sluice.archive.repository import ArchiveRepository
 from sluice.plan.archive import full_copy_schedule
-from tests.support.released_code import OF_OTHER_REGIONS, restore_in_release
+from tests.support.released_code import restore_in_release
 from tests.unit.engine.restore.restores import advance, archive_kafka, lose_everything, read_records, story
 from tests.unit.engine.standby.standbys import start_standby
 
@@ -71,11 +71,10 @@ async def test_nothing_from_before_the_last_full_copy_is_read(world, start, monk
     assert read_records(world.kafka) == read_records(lost)
 
 
-@pytest.mark.parametrize("commit", OF_OTHER_REGIONS)
 @story
-async def test_an_earlier_release_restores_the_same_table(world, commit):
+async def test_the_previous_release_restores_the_same_table(world):
     await archive_long_history(world)
     objects = {name: world.bucket().read(name) for name in world.bucket().objects}
-    restored = restore_in_release(objects, time.time(), commit)
+    restored = restore_in_release(objects, time.time())
     assert restored["status"]["phase"] == "Completed"
     assert read_table(restored["records"]["table"]) == TABLE

@@ -144,11 +144,18 @@ async def test_records_that_expire_during_the_restore_need_a_confirmation_before
     assert "but without 14 offsets" in restore["message"]
 
 
+STATUS_FIELDS_OF_0_3 = (
+    *("phase", "message", "kafka_id", "archive_id", "commit", "newest_commit", "point_time", "plan_hash", "approval"),
+    *("topics", "groups", "percent", "records", "start_time", "completion_time", "warnings"),
+)
+
+
 async def store_as_release_0_3(world):
     """Write the record again, without the fields that later releases have added."""
     records = RestoreRecords(await world.admin(), lambda: None)
     document = json.loads(restore_record.encode_record(await records.read()))
-    del document["added_to_status"], document["plan"]["holes"], document["plan"]["has_tiered_storage"]
+    document["status"] = {name: document["status"][name] for name in STATUS_FIELDS_OF_0_3}
+    del document["plan"]["holes"], document["plan"]["has_tiered_storage"]
     for topic in document["plan"]["topics"]:
         del topic["sizes"], topic["is_size_estimated"], topic["archived_bytes"]
         del topic["was_compacted"], topic["is_exact"]
@@ -169,17 +176,12 @@ async def test_a_restore_that_release_0_3_began_goes_on_as_it_was_accepted(world
 
 
 @story
-async def test_the_status_in_the_record_keeps_the_fields_of_format_1(world):
+async def test_the_record_contains_the_complete_status(world):
     await archive_kafka(world)
     await lose_everything(world)
     restore = await advance(world)
     record = await RestoreRecords(await world.admin(), lambda: None).read()
     assert record.status == RestoreStatus.model_validate(restore)
-    released = (
-        "phase message kafka_id archive_id commit newest_commit point_time plan_hash approval topics groups percent"
-        " records start_time completion_time warnings"
-    )
-    assert list(json.loads(restore_record.encode_record(record))["status"]) == released.split()
 
 
 @story

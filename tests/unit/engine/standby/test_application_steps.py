@@ -1,21 +1,18 @@
 """Restores and promotions list the steps that applications need, and the transactions that were aborted."""
 
-import json
-
 import pytest
 
 from harness.simulated_engine.world import CLUSTER
 from harness.simulation.kafka.groups import Commit
-from sluice.journal.restore_record import RestoreRecords, encode_record
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.restore.application_steps import list_application_steps
-from sluice.plan.standby.handover import PrimaryReport
 from tests.support.commit_metadata import commit_of_streams
 from tests.unit.engine.restore.restores import advance, archive_kafka, lose_everything, story
 from tests.unit.engine.standby.standbys import (
     change_handover,
     close_primary,
     follow,
+    make_report,
     promote,
     read_standby,
     start_standby,
@@ -58,10 +55,6 @@ async def test_a_healthy_standby_lists_them_before_and_after_its_promotion(world
     result = await advance(world)
     assert (result["applications"], result.get("warnings", [])) == (before["applications"], [])
     assert "follow the steps in status.restore.applications" in result["message"]
-    # Earlier releases refuse a stored status with fields that they don't know.
-    stored = json.loads(encode_record(await RestoreRecords(await world.admin(), lambda: None).read()))
-    assert "applications" not in stored["status"]
-    assert "long_transactions" not in stored["added_to_status"]["standby"]
 
 
 @story
@@ -69,11 +62,11 @@ async def test_a_healthy_standby_lists_them_before_and_after_its_promotion(world
     ("report", "before", "warning"),
     [
         (
-            PrimaryReport(long_transactions=("totals-*",), aborted_transactions=("totals-0-7",)),
+            make_report(long_transactions=("totals-*",), aborted_transactions=("totals-0-7",)),
             ["totals-*"],
             "the switchover aborted the open transactions of totals-0-7.",
         ),
-        (PrimaryReport(), None, "it is unknown whether the switchover has aborted transactions"),
+        (make_report(), None, "it is unknown whether the switchover has aborted transactions"),
     ],
     ids=["reported", "older primary"],
 )

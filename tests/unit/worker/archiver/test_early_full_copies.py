@@ -1,7 +1,6 @@
 """The archive writer's full copies of a compacted topic whose history has outgrown its data."""
 
 import asyncio
-import time
 
 import pytest
 
@@ -11,7 +10,6 @@ from sluice.plan.archive import full_copy_schedule
 from sluice.plan.archive.writer_full_copy_decisions import has_open_base
 from sluice.worker.archiver import fetch_and_commit_loop
 from tests.support.archive_writer import ARCHIVE_ID, INDEX_KEYS
-from tests.support.released_code import run_in_release
 from tests.unit.worker.archiver.writer_bench import COMPACTED, story
 
 
@@ -163,73 +161,6 @@ async def test_a_slow_copy_stops_before_it_can_miss_the_tombstone_of_a_value_tha
     newest = next(commit for commit in reversed(bench.archive.commits) if commit.point)
     assert b"gone" not in await read_table(bench, newest)
     assert len(await read_table(bench, newest)) == 61
-
-
-def continue_in_release(objects, keys, now):
-    """Run the release's writer on the same Kafka until no full copy is open. Return the bucket and the time."""
-    import asyncio
-    import os
-    import tempfile
-    import time
-    from pathlib import Path
-
-    from tests.unit.worker.archiver.writer_bench import story  # the release's own module
-
-    ended = []
-
-    @story
-    async def write(bench):
-        bench.bucket.versioned = False
-        for name, data in objects.items():
-            bench.bucket.overwrite(name, data)
-        bench.kafka.set_config("orders", {"cleanup.policy": "compact"})
-        for key in keys:
-            bench.kafka.produce("orders", 0, (key, "1"))
-        await asyncio.sleep(now - time.time())
-        os.urandom(100_000)  # both stories have the same seed, and would give their packs the same names
-        bench.start()
-        await bench.await_point()
-        await bench.until(lambda: all(at.base_offset == at.base_end for at in bench.archive.head.positions.values()))
-        ended.extend([{name: bench.bucket.read(name) for name in bench.bucket.objects}, time.time()])
-
-    with tempfile.TemporaryDirectory() as folder:
-        write(Path(folder))
-    return ended
-
-
-@story
-async def test_the_previous_writer_finishes_an_early_copy_and_todays_writer_continues_after_it(bench, monkeypatch):
-    monkeypatch.setattr(full_copy_schedule, "HISTORY_FOR_A_BYTE", 0)
-    monkeypatch.setattr(full_copy_schedule, "MANY_CHUNKS", 1)
-    monkeypatch.setattr(fetch_and_commit_loop, "_FETCH_BYTES", 100)
-    monkeypatch.setattr(fetch_and_commit_loop, "CHUNK_BYTES", 100)
-    keys = [f"{number}" for number in range(100)]
-    bench.bucket.versioned = False
-    bench.kafka.set_config("orders", {"cleanup.policy": "compact"})
-    for key in keys:
-        bench.kafka.produce("orders", 0, (key, "1"))
-    bench.start()
-    await bench.await_point()
-    bench.kafka.latency = lambda: 0.1
-    await bench.until(lambda: list_bases(bench))
-    await bench.kill()
-    assert has_open_base((await bench.archive.refresh()).head.positions[bench.place()])
-
-    ours = {name: bench.bucket.read(name) for name in bench.bucket.objects}
-    theirs, now = run_in_release(continue_in_release, ours, [*keys, "after the rollback"], time.time())
-    for name in theirs.keys() - ours.keys():
-        bench.bucket.overwrite(name, theirs[name])
-    await asyncio.sleep(now - time.time())
-    assert (await bench.archive.refresh()).head.histories
-    assert list_bases(bench)[-1].end == 100
-
-    bench.kafka.latency = lambda: 0
-    bench.kafka.produce("orders", 0, ("after the rollback", "1"))
-    bench.kafka.produce("orders", 0, ("after the upgrade", "1"))
-    bench.start()
-    await bench.until(lambda: list_bases(bench)[-1].end == 102)
-    assert [record[0] for record in await bench.archive.read(bench.place())] == list(range(102))
-    await bench.check(newest_copy=True)
 
 
 @story

@@ -10,8 +10,6 @@ from sluice.plan.offset_ranges import (
     format_by_partition,
     parse_by_partition,
 )
-from sluice.plan.warnings.stored_warnings import find_warnings
-from sluice.plan.warnings.warning_codes import WarningCode
 
 
 def read_gaps(plan: ReplayPlan) -> dict[int, OffsetRanges]:
@@ -41,13 +39,6 @@ def list_planned_offsets(plan: ReplayPlan) -> dict[int, OffsetRanges]:
         part.partition: OffsetRanges.between(part.start, part.end) - gaps.get(part.partition, NO_OFFSETS)
         for part in plan.partitions
     }
-
-
-def may_skip_other_groups(plan: ReplayPlan) -> bool:
-    """Whether a plan's gaps may include dead letters that still wait for a group with other origins."""
-    if not plan.gaps:
-        return False
-    return bool(find_warnings(plan, WarningCode.UNROUTABLE_BEFORE_START, WarningCode.SHARED_DEAD_LETTERS))
 
 
 def explain_too_many_gaps(plan: ReplayPlan) -> str | None:

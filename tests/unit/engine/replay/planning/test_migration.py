@@ -333,7 +333,7 @@ async def test_notes_dont_crowd_out_the_warning_of_a_version_that_is_lost(listed
     assert "version 7 (id 7)" in list_warned_versions(listed, WarningCode.VERSION_NOT_CONVERTIBLE)
 
 
-async def test_the_entry_of_an_ended_replay_has_no_versions_which_earlier_releases_cant_read(listed):
+async def test_the_entry_of_an_ended_replay_has_no_schema_versions(listed):
     await start_replay(listed, target=MIGRATE, validation={"onInvalid": "Skip"})
     ended = replace(listed.traces.ledger[LedgerState.STARTED], state=LedgerState.COMPLETED)
     assert "packed" not in ended.to_json()
@@ -351,8 +351,6 @@ async def test_the_plan_names_the_fields_of_each_version_that_are_dropped_or_get
     entry = listed.traces.ledger[LedgerState.STARTED]
     texts = {fact.text for fact in describe_planned_schemas("a", "b", entry.plan)}
     assert {"dropped: Order.cents", "set to their default: value.note"} < texts
-    # Release 0.3.0 refuses a stored plan with fields that it doesn't know.
-    assert "Fields" not in json.dumps(json.loads(entry.to_json())["planMore"])
 
 
 async def test_a_plan_without_lists_keeps_its_hash_and_so_its_approvals(listed):
