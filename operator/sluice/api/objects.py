@@ -234,7 +234,7 @@ def known_status(kind: Kind, body: Body) -> Status:
 def parse_status[StatusT: Status](model: type[StatusT], body: Body) -> StatusT:
     """Parse an object's status, and skip the parts that this release can't read.
 
-    A later release may have written it before a rollback. Dropping the whole status would restart finished work.
+    A newer replica may have written it during an upgrade. Dropping the whole status would restart finished work.
     """
     return read_what_is_known(model, status_of(body)) or model()
 

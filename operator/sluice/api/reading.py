@@ -6,7 +6,6 @@ field is a typo, or an instruction that must not be ignored.
 """
 
 import copy
-import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -56,47 +55,6 @@ def unknown_fields(error: ValidationError) -> tuple[str, ...]:
 def breaks_own_rules(error: ValidationError) -> bool:
     """Whether all errors come from the models' Python validators, whose rules the CRD may not have."""
     return all(problem["type"] == _OWN for problem in error.errors())
-
-
-def keep_unknown(model: type[Model], old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:
-    """Merge into the ``new`` status what a later release wrote in the ``old`` one, and this release can't read.
-
-    Unknown or unreadable top-level fields stay. Unknown parts of a known field stay only if its readable parts are
-    unchanged: otherwise they may be outdated.
-    """
-    kept = dict(new)
-    for name, before in old.items():
-        after = new.get(name)
-        if before == after or _knows(model, {name: before}):
-            continue
-        parsed = read_what_is_known(model, {name: before})
-        known = None if parsed is None else parsed.manifest().get(name)
-        if known == after or (after is None and known in ([], {})):
-            kept[name] = before
-        elif isinstance(before, list) and isinstance(after, list) and isinstance(known, list):
-            kept[name] = _keep_entries(before, known, after)
-    return kept
-
-
-def _knows(model: type[Model], part: Mapping[str, Any]) -> bool:
-    """Whether ``part`` is valid for the model, without unknown fields."""
-    try:
-        model.model_validate(part)
-    except ValidationError:
-        return False
-    return True
-
-
-def _keep_entries(before: Sequence[Any], known: Sequence[Any], after: Sequence[Any]) -> list[Any]:
-    """The entries of ``after``; one that equals the ``known`` part of an entry ``before`` keeps its unknown fields."""
-    if len(before) != len(known):  # some can't be read
-        return list(after)
-    by_text = {_text(entry): old for entry, old in zip(known, before, strict=True)}
-    return [by_text.get(_text(entry), entry) for entry in after]
-
-
-def _text(entry: Any) -> str:
-    return json.dumps(entry, sort_keys=True)
 
 
 def _remove(part: dict[str, Any], error: ValidationError) -> bool:

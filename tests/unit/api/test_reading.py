@@ -7,7 +7,7 @@ from pydantic import ValidationError
 
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.api.objects import KINDS, InvalidSpecError, parse
-from sluice.api.reading import keep_unknown, read, read_what_is_known
+from sluice.api.reading import read, read_what_is_known
 from sluice.api.user import UserSpec
 
 USER = {"clusterRef": {"name": "demo"}}
@@ -60,10 +60,3 @@ def test_a_status_is_read_as_far_as_it_is_known() -> None:
     assert found is not None
     assert (found.finalize, found.cluster_id, found.upgrade) == ("token", "id", None)
     assert [node.id for node in found.nodes] == [1, 2]
-
-
-def test_a_part_of_a_status_that_has_changed_keeps_nothing_that_may_be_outdated() -> None:
-    old = {"nodes": [{**NODE, "later": 1}, {**NODE, "id": 2, "later": 2}], "memory": ["t"], "finalize": "t"}
-    new = {"nodes": [{**NODE, "ready": False}, {**NODE, "id": 2}]}
-    kept = keep_unknown(MessagingClusterStatus, old, new)
-    assert kept == {"nodes": [{**NODE, "ready": False}, {**NODE, "id": 2, "later": 2}], "memory": ["t"]}

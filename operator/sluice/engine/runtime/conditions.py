@@ -8,7 +8,6 @@ from typing import Any, Final
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, Condition, ConditionType, Status
 from sluice.api.body import status_of
 from sluice.api.objects import KINDS, AnyResource, Resource, has_true_condition, key_of, known_status
-from sluice.api.reading import keep_unknown
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.measurements import UNCHECKED, clear_measured_fields, list_unmeasured
@@ -118,7 +117,9 @@ async def _write(context: Context, resource: AnyResource, status: Status) -> boo
     def change(old: Mapping[str, Any]) -> dict[str, Any]:
         # An empty list says nothing that its absence doesn't: a new field of the model must not rewrite every object.
         new = {name: value for name, value in status.manifest().items() if name in old or value not in ([], {})}
-        return merge_patch(old, keep_unknown(type(status), old, new))
+        # During an upgrade, an old replica can lead after a new one. So it leaves unknown fields alone.
+        known = {field.alias for field in type(status).model_fields.values()}
+        return merge_patch({name: value for name, value in old.items() if name in known}, new)
 
     return await _patch(context, resource, change)
 

@@ -173,18 +173,17 @@ def test_a_status_of_a_later_release_loses_only_what_this_one_does_not_know() ->
     assert parse(body).status.partitions is None
 
 
-async def test_what_only_a_later_release_knows_of_a_status_outlives_the_writing_of_this_one(world: World) -> None:
+async def test_an_old_replica_that_leads_again_keeps_the_status_fields_of_a_newer_one(world: World) -> None:
     body = topic("a")
-    same = {"type": "Planned", "status": "True", "reason": "Planned", "lastTransitionTime": "", "later": "same"}
     keep_unknown_fields(world.kubernetes, "Topic")
-    body["status"] = {"usedToken": "t", "partitions": "many", "replicas": 3, "conditions": [same]}
+    body["status"] = {"usedToken": "t"}
     world.store(body)
     resource = world.resource(topic_key("a"))
+
     await conditions.write_conditions(world.context, resource, conditions.ready_conditions(resource, NOW))
-    written = world.get(topic_key("a"))["status"]
-    assert written["usedToken"] == "t"
-    assert written["partitions"] == "many"
-    assert same in written["conditions"]
+
+    assert world.condition(topic_key("a")) == ("True", "Ready")
+    assert world.status(topic_key("a"))["usedToken"] == "t"
 
 
 def test_what_has_no_effect_is_told_of_an_object_that_is_ready() -> None:

@@ -1,4 +1,4 @@
-"""Notices that a later release has written, before its upgrade was rolled back."""
+"""Notices that a newer replica of the operator has written during an upgrade."""
 
 from sluice.plan.group.offset_notices import stored_notices
 from sluice.plan.kafka_types import TopicPartition
