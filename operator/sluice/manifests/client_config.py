@@ -14,8 +14,7 @@ USER_LABEL: Final = f"{GROUP}/user"
 USER_ANNOTATION: Final = f"{GROUP}/user"
 """Namespace and name of the User that a Secret belongs to; also where the name is too long for a label."""
 _WITH_LOGIN: Final = " (with a login)"
-"""Follows the name if the credentials are of a login. The first release then treats the Secret as foreign,
-instead of replacing them with credentials that brokers refuse."""
+"""Follows the name in the Secrets that releases up to 0.6.0 have written for a login."""
 LONGEST_LABEL: Final = 63
 PASSWORD_RECORD: Final = "password.record"  # noqa: S105 - the name of a key
 """Key in a User's Secret for Sluice's record of passwords from ``passwordSecretRef``. Clients don't need it."""
@@ -183,8 +182,6 @@ def user_secret(
     annotations: Mapping[str, str],
 ) -> dict[str, Any]:
     """Build a User's Secret, without owner reference: it may outlive the User, and a new one of that name adopts it."""
-    # A user name with ~ belongs to a login. The suffix keeps the first release from overwriting such a Secret.
-    suffix = _WITH_LOGIN if "~" in str(data.get("username", "")) else ""
     metadata: dict[str, Any] = {
         "name": name,
         "namespace": namespace,
@@ -193,7 +190,7 @@ def user_secret(
             **_label(labels.CLUSTER, cluster),
             **_label(USER_LABEL, user),
         },
-        "annotations": {USER_ANNOTATION: f"{namespace}/{user}{suffix}", **annotations},
+        "annotations": {USER_ANNOTATION: f"{namespace}/{user}", **annotations},
     }
     return {
         "apiVersion": "v1",
@@ -217,12 +214,11 @@ def is_secret_of_user(secret: Mapping[str, Any], namespace: str, user: str) -> b
 def change_secret_owner(secret: Mapping[str, Any], user: str) -> dict[str, Any]:
     """The merge patch that gives a User's Secret to another User of its namespace, unless the Secret has changed."""
     metadata = secret["metadata"]
-    suffix = _WITH_LOGIN if metadata["annotations"][USER_ANNOTATION].endswith(_WITH_LOGIN) else ""
     return {
         "metadata": {
             "resourceVersion": metadata["resourceVersion"],
             "labels": {USER_LABEL: None, **_label(USER_LABEL, user)},
-            "annotations": {USER_ANNOTATION: f"{metadata['namespace']}/{user}{suffix}"},
+            "annotations": {USER_ANNOTATION: f"{metadata['namespace']}/{user}"},
         }
     }
 

@@ -9,6 +9,7 @@ import pytest
 from harness.simulated_engine.world import CLUSTER, World, refuse_writes
 from sluice.api.objects import Key
 from sluice.kube.pki import make_authority
+from sluice.manifests.client_config import USER_ANNOTATION
 from sluice.manifests.metadata import encode_secret_data
 from tests.unit.engine.user.users import (
     SCRAM,
@@ -105,6 +106,22 @@ async def test_a_new_user_and_other_changes_restart_nothing(world: World) -> Non
     writes = len(world.writes)
     await reconcile_user(world, days=1)
     assert (world.rollouts, read_reason(world), len(world.writes)) == ({}, "UpToDate", writes)
+
+
+async def test_a_secret_that_release_0_6_0_wrote_for_a_login_keeps_its_data_and_restarts_nothing(world: World) -> None:
+    await start_clients(world)
+    await rotate(world)
+    await finish_rollouts(world)
+    data = dict(world.get(SECRET_KEY)["data"])
+    world.rollouts.clear()
+    owner = f"{USER_KEY.namespace}/{USER_KEY.name}"
+    world.merge(SECRET_KEY, {"metadata": {"annotations": {USER_ANNOTATION: f"{owner} (with a login)"}}})
+
+    await reconcile_user(world, seconds=5)
+
+    assert world.get(SECRET_KEY)["metadata"]["annotations"][USER_ANNOTATION] == owner
+    assert world.get(SECRET_KEY)["data"] == data
+    assert world.rollouts == {}
 
 
 @pytest.mark.parametrize("change", ["rotate", "revoke", "password by hand", "Secret deleted", "listed and rotated"])
