@@ -81,7 +81,7 @@ func tryToWrite(path string) error {
 	return errors.Join(err, file.Sync(), file.Close(), os.Remove(path))
 }
 
-// measureFull describes a full disk. Operators up to release 0.4.0 read the numbers from the sentence.
+// measureFull describes a full disk.
 func measureFull(folder string) *trouble {
 	var found syscall.Statfs_t
 	if err := syscall.Statfs(folder, &found); err != nil {

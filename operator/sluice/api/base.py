@@ -157,7 +157,7 @@ UNWRITTEN: Final = "x-sluice-unwritten"
 
 
 def omit_default() -> JsonDict:
-    """Schema extra that keeps a field's default out of the CRD, for fields that the first release lacks.
+    """Schema extra that keeps a field's default out of the CRD, for fields added since the first release.
 
     The API server adds a CRD's defaults to every object that it returns. An older operator, during an upgrade or after
     a failed one, would refuse these objects for their unknown fields.

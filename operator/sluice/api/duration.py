@@ -18,7 +18,7 @@ AMBIGUOUS_POINT: Final = re.compile(r"(?<![0-9_.-])[1-9][0-9]{0,2}\.[0-9]{3}(?![
 """A number such as ``8.760``, whose point separates thousands in many countries."""
 _DAY: Final = 86_400_000
 _WRITTEN: Final = {"d": _DAY, "h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1}
-"""The units that Sluice itself writes. Earlier releases read no others."""
+"""The units that Sluice itself writes."""
 MILLISECONDS: Final = {"y": 365 * _DAY, "w": 7 * _DAY, **_WRITTEN}
 UNITS: Final = (
     "The units are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in "
@@ -96,7 +96,7 @@ def _is_duration(*types: Any) -> bool:
 
 
 def convert_to_days(duration: str) -> str:
-    """A duration without years and weeks, so that earlier releases can read the statuses that repeat it."""
+    """A duration without years and weeks, which is the form that stored statuses contain."""
     return normalize_duration(duration) if "y" in duration or "w" in duration else duration
 
 

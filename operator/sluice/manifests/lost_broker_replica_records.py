@@ -18,7 +18,7 @@ PART: Final = "placements"
 _KEY: Final = "placements"
 _COMPRESSED_KEY: Final = "placements.zlib.base64"
 _LONGEST_PLAIN: Final = 2**19
-"""Characters up to which a record stays readable, for people and for releases before 0.4.0."""
+"""Characters up to which a record stays readable for people."""
 
 Topics = Mapping[str, Mapping[int, Sequence[int]]]
 

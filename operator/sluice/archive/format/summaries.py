@@ -185,8 +185,8 @@ class CommitSummary:
         previous: the hash that its first commit names. ``digest`` is the hash of its last.
         latest_ms: the latest time of a commit.
         point_ms: the earliest time of a restore point, if it has one.
-        tails: the ids of the topics with records in the tail of a restore point. Release 0.4.0 leaves them out, also
-            after a rollback, which doesn't make its summaries damaged.
+        tails: the ids of the topics with records in the tail of a restore point. Release 0.4.0 leaves them out,
+            which doesn't make its summaries damaged.
         runs: in a summary that was just read, the runs of all partitions. They are quicker to decode and search.
         cut_places: likewise, the partitions with an unclean election. Their runs lack the chunks that it has cut off.
     """

@@ -1,6 +1,6 @@
 """Warnings as a status and the ledger store them: their texts in ``warnings``, and their codes in ``warningCodes``.
 
-Releases up to 0.4.0 store only the texts, and drop the codes from a plan that they rewrite after a rollback.
+Releases up to 0.4.0 store only the texts, without the codes.
 `translate_released_warning` is the only function that reads the wording of a warning.
 """
 

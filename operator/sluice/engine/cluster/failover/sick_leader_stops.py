@@ -1,7 +1,7 @@
 """Stops a sick leader automatically, keeps it stopped if it becomes sick again, and starts it again later.
 
-A broker is kept stopped while its StatefulSet is scaled to 0 *and* the status records that. Every release of Sluice
-scales up a StatefulSet without such a record, so a lost status or an earlier release starts the broker.
+A broker is kept stopped while its StatefulSet is scaled to 0 *and* the status records that. Sluice scales up a
+StatefulSet without such a record, so a lost status starts the broker.
 """
 
 from collections.abc import Sequence

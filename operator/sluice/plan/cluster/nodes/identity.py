@@ -21,8 +21,7 @@ FIRST_IDS_APART = 100
 """Node ids of a pool start at a multiple of it; a pool has at most so many nodes."""
 _QUORUM = re.compile(r"^controller\.quorum\.bootstrap\.servers=[^.,\n]+\.[^.,\n]+\.([^.,\n]+)\.svc\b", re.MULTILINE)
 _NEEDS_LOGINS = "Users have logins that this release of Sluice would break. Keep this Secret, and upgrade Sluice again"
-"""A key among the directories. The first release stops at it and quotes it, instead of restarting nodes without the
-classes for logins, which would lock clients out and make revoked certificates valid again."""
+"""A key among the directories, which stores that the cluster has logins. Its wording must never change."""
 
 
 class IdentityError(Exception):

@@ -13,7 +13,7 @@ from sluice.api.upgrade import UpgradeCause, UpgradePhase, UpgradeStatus
 from sluice.plan.released_messages import is_released_withdrawal
 
 WITHDRAWN: Final = "the spec no longer asks for it"
-"""The evidence of a rollback that the user has asked for. Release 0.4.0 needs these words after a downgrade."""
+"""The evidence of a rollback that the user has asked for."""
 
 
 class RevisionAssignment(Enum):

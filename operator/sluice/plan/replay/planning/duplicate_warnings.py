@@ -24,7 +24,7 @@ from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_
 
 _MOST_NAMED: Final = 5
 _AGAIN: Final = ": this replay copies them again"
-"""Commands of releases up to 0.4.0 ask before repeats only if a warning ends with these words."""
+"""The ending that `_shorten` removes, also from the warnings of stored plans."""
 _BUT_PRESENT: Final = ", except those that spec.skipPresent finds there"
 
 

@@ -41,11 +41,10 @@ _COUNTS: Final = re.compile(
 _BEGINS: Final = re.compile(r"r=\d+;b=\d+")
 """The beginning of metadata in all releases."""
 _NOTE: Final = "restore,"
-"""Begins a restore's note, in the field for pauses. With a field of its own, release 0.3.0 would lose the counts and
-bookmarks of a restore that it continues after a rollback."""
+"""Begins a restore's note, in the field for pauses."""
 _PROBLEMS: Final = "problems,"
-"""Begins the counts of an expression's problems. For the same reason, they are in the field for pauses too: before the
-pause, and up to a ``|``. Earlier releases take the whole field for a pause that they don't know, and ignore it."""
+"""Begins the counts of an expression's problems. They are in the field for pauses too: before the pause, and up to a
+``|``."""
 _HANDLED: Final = "handled,"
 """Begins the offsets that a Redrive has handled. They follow the problems, and also end with a ``|``."""
 _MOST_BYTES: Final = 4096

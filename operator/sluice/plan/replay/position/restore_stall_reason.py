@@ -4,10 +4,9 @@ from typing import Final, NamedTuple
 
 TARGET_TRUNCATED: Final = "Truncated"
 _STANDBY: Final = "~"
-"""Separates a standby's fields, which follow the flag for too many keys. Earlier releases only compare that flag with
-"1", so they can still read the rest of the note after a rollback."""
+"""Separates a standby's fields, which follow the flag for too many keys."""
 _POINTS: Final = "@"
-"""Separates ``points_commit`` from that flag, for the same reason."""
+"""Separates ``points_commit`` from that flag."""
 
 
 class DamagedRange(NamedTuple):

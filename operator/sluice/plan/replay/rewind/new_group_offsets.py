@@ -192,8 +192,8 @@ def rewind_snapshot_name(job: str, plan: RewindPlan) -> str:
 def rewind_identity(rewind: Rewind) -> dict[str, Any]:
     """The settings that make two Rewinds the same; confirmations and the time to wait aren't among them.
 
-    Neither is ``onlyForward``. Commands set it depending on where the group is, and release 0.5.0, which doesn't know
-    the field, has to find the same ledger entries after a rollback.
+    Neither is ``onlyForward``. Commands set it depending on where the group is, and the same command has to find
+    the same ledger entries each time.
     """
     to = rewind.to
     if to.snapshot_at is not None:
