@@ -129,6 +129,12 @@ def test_import_gives_values_the_meaning_that_they_have_for_kubectl():
     assert config == {"retention.ms": "604800000", "segment.ms": "1048576", "preallocate": "false"}
 
 
+def test_import_rejects_a_number_with_more_digits_than_python_converts():
+    result = run(*IMPORT, "-", given=f"{KAFKA_TOPIC}  replicas: {'9' * 5000}\n")
+
+    assert "set a whole number" in result.stderr
+
+
 def test_import_points_out_a_merge_that_replaces_a_field():
     result = run(*IMPORT, "-", given=KAFKA_TOPIC + "  <<: {partitions: 6}\n")
 

@@ -72,7 +72,7 @@ class StrimziFields:
         """Take a field that must be a whole number, quoted or not; None if it is unset."""
         if (value := self.take(name)) is None:
             return None
-        if not re.fullmatch(r"[0-9]+", text := format_setting(value).strip()) or isinstance(value, list):
+        if not re.fullmatch(r"[0-9]{1,20}", text := format_setting(value).strip()) or isinstance(value, list):
             raise self.reject(name, f"is {value}: set a whole number")
         return int(text)
 

@@ -40,7 +40,7 @@ def _convert_heap(jvm: StrimziFields, resources: StrimziFields, pool: str, repor
     """A pool's ``jvm.heap``; None if Sluice's default, which is half of the memory limit, corresponds to Strimzi's."""
     if (maximum := jvm.take_text("-Xmx")) is not None:
         # A size without a unit is in bytes.
-        return f"{int(maximum) // 1024}k" if maximum.isdecimal() else maximum
+        return f"{int(maximum) // 1024}k" if re.fullmatch(r"[0-9]{1,20}", maximum) else maximum
     limit = _read_memory(resources, "limits")
     share = _read_maximum_share(jvm.inside("-XX"))
     if limit is None:
@@ -97,7 +97,7 @@ def _read_maximum_share(switches: StrimziFields) -> float | None:
 def _read_initial_heap(jvm: StrimziFields) -> int:
     """The value of ``-Xms`` in bytes; 0 if it isn't set."""
     text = jvm.take_text("-Xms") or "0"
-    if (size := re.fullmatch(r"([0-9]+)([kmg]?)", text.lower())) is None:
+    if (size := re.fullmatch(r"([0-9]{1,20})([kmg]?)", text.lower())) is None:
         raise jvm.reject("-Xms", f"is {text}: set a size such as 2g")
     return int(size[1]) * HEAP_UNITS[size[2]]
 
