@@ -260,12 +260,10 @@ SKIPS: Final = {
         "worker/test_faults.py::test_a_replay_survives_a_disk_that_is_temporarily_full",
     ),
     "in a shallow clone": (
-        "tests/unit/api/test_released_imports.py",
         "tests/unit/bench/test_earlier_release.py",
         "tests/unit/bench/test_histories_of_benchmarks.py",
         "tests/unit/engine/restore/test_after_early_full_copies.py",
         "tests/unit/releases/",
-        "tests/unit/worker/archiver/test_early_full_copies.py",
         "e2e/test_releases.py",
     ),
     "on another Kubernetes than the embedded one": _scenarios(
