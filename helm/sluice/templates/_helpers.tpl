@@ -103,15 +103,6 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
-{{/* The ports have defaults here too, because `helm upgrade --reuse-values` may pass old values without ports. */}}
-{{- define "sluice.metricsPort" -}}
-{{- .Values.metrics.port | default 8080 | int -}}
-{{- end -}}
-
-{{- define "sluice.webhookPort" -}}
-{{- .Values.webhook.port | default 8443 | int -}}
-{{- end -}}
-
 {{/* Converts a Kubernetes quantity, such as 512Mi, to a plain number. */}}
 {{- define "sluice.amount" -}}
 {{- $units := dict "" 1 "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
@@ -144,7 +135,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- fail (printf "enabled is false, but only a parent chart can turn this chart off: add `condition: %s.enabled` to the dependency in the parent's Chart.yaml, or remove the value" .Chart.Name) -}}
 {{- end -}}
 {{- include "sluice.checkWorkerResources" (.Values.replays.resources | default dict) -}}
-{{- if eq (include "sluice.metricsPort" .) (include "sluice.webhookPort" .) -}}
+{{- if eq (int .Values.metrics.port) (int .Values.webhook.port) -}}
 {{- fail "metrics.port and webhook.port are the same: set two different ports" -}}
 {{- end -}}
 {{- range $own := include "sluice.environment" . | fromYamlArray -}}

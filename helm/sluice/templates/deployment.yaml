@@ -104,15 +104,14 @@ spec:
               value: {{ join "," (.Values.replays.approvingServiceAccounts | default list) | quote }}
             - name: SLUICE_CLOUD_IDENTITY_NAMESPACES
               value: {{ join "," ((.Values.cloudIdentity | default dict).namespaces | default list) | quote }}
-            {{- /* This value is missing after an upgrade from an older chart with --reuse-values, which means true. */}}
-            {{- if eq (toString .Values.allowOpenListeners) "false" }}
+            {{- if not .Values.allowOpenListeners }}
             - name: SLUICE_ALLOW_OPEN_LISTENERS
               value: "false"
             {{- end }}
             - name: SLUICE_METRICS_PORT
-              value: {{ include "sluice.metricsPort" . | quote }}
+              value: {{ int .Values.metrics.port | quote }}
             - name: SLUICE_WEBHOOK_PORT
-              value: {{ include "sluice.webhookPort" . | quote }}
+              value: {{ int .Values.webhook.port | quote }}
             - name: SLUICE_LOG_LEVEL
               value: {{ .Values.logLevel }}
             {{- $tracing := .Values.tracing | default dict }}
@@ -138,9 +137,9 @@ spec:
             {{- end }}
           ports:
             - name: metrics
-              containerPort: {{ include "sluice.metricsPort" . }}
+              containerPort: {{ int .Values.metrics.port }}
             - name: webhook
-              containerPort: {{ include "sluice.webhookPort" . }}
+              containerPort: {{ int .Values.webhook.port }}
           startupProbe:
             httpGet:
               path: /healthz

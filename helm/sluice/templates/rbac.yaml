@@ -1,5 +1,4 @@
-{{- /* rbac.create is missing after an upgrade from an older chart with --reuse-values, which means true. */}}
-{{- if ne (toString .Values.rbac.create) "false" }}
+{{- if .Values.rbac.create }}
 # The operator's permissions for cluster-scoped objects.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

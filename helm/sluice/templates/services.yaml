@@ -37,7 +37,7 @@ spec:
     {{- include "sluice.selectorLabels" . | nindent 4 }}
   ports:
     - name: metrics
-      port: {{ include "sluice.metricsPort" . }}
+      port: {{ int .Values.metrics.port }}
       targetPort: metrics
 {{- with .Values.metrics.serviceMonitor }}
 {{- if .enabled }}

@@ -25,7 +25,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- toYaml . | nindent 4 -}}
 {{- end -}}
 {{- end -}}
-{{- if ne (toString .Values.rbac.create) "false" }}
+{{- if .Values.rbac.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

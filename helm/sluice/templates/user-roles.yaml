@@ -6,7 +6,7 @@ metadata:
   name: sluice-view
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
-    {{- if ne (toString .Values.rbac.aggregateClusterRoles) "false" }}
+    {{- if .Values.rbac.aggregateClusterRoles }}
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     {{- end }}
     {{- include "sluice.commonLabels" (dict "root" $) }}
@@ -25,7 +25,7 @@ metadata:
   name: sluice-edit
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
-    {{- if ne (toString .Values.rbac.aggregateClusterRoles) "false" }}
+    {{- if .Values.rbac.aggregateClusterRoles }}
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     {{- end }}

@@ -436,13 +436,6 @@ def test_every_pod_has_the_labels_annotations_and_resources_that_policies_demand
         assert template["spec"]["containers"][0]["resources"]["limits"]["cpu"] == "1"
 
 
-def test_values_reused_from_an_earlier_release_render_the_same_objects(helm: Helm) -> None:
-    """As with `helm upgrade --reuse-values`, which leaves out the defaults of new values."""
-    absent: Values = dict.fromkeys(("hostNetwork", "dnsPolicy", "extraEnv", "extraVolumes", "extraVolumeMounts"))
-    absent |= {"webhook": {"port": None}, "metrics": {"port": None}, "networkPolicy": {"operatorPeers": None}}
-    assert helm.render(absent) == helm.render()
-
-
 def test_two_replicas_get_a_disruption_budget_and_one_does_not(helm: Helm) -> None:
     assert of_kind(helm.render({"replicas": 2}), "PodDisruptionBudget")
     assert not of_kind(helm.render(), "PodDisruptionBudget")
@@ -460,6 +453,9 @@ def test_crds_and_user_roles_can_be_turned_off(helm: Helm) -> None:
         ({"replica": 2}, "replica"),
         ({"replicas": "two"}, "replicas"),
         ({"webhook": {"port": 443}}, "port"),
+        ({"webhook": {"port": None}}, "port"),
+        ({"rbac": {"create": None}}, "create"),
+        ({"allowOpenListeners": None}, "allowOpenListeners"),
         ({"webhook": {"port": 8080}}, "metrics.port and webhook.port are the same"),
         ({"extraEnv": [{"name": "SLUICE_WEBHOOK_PORT", "value": "9443"}]}, "extraEnv contains SLUICE_WEBHOOK_PORT"),
         ({"extraEnv": [{"name": "SLUICE_CONCURRENCY", "value": 8}]}, "extraEnv"),

@@ -181,12 +181,6 @@ def test_another_namespace_gives_the_same_objects_as_a_release_in_that_namespace
     assert helm.template(EVERY_OBJECT | {"namespaceOverride": "elsewhere"}) == there
 
 
-def test_values_reused_from_a_release_without_these_values_render_the_same_objects(helm):
-    absent = dict.fromkeys([*USUAL.keys() - EVERY_OBJECT.keys() - {"rbac", "serviceAccount"}, "namespaceOverride"])
-    absent["rbac"] = {"create": None, "aggregateClusterRoles": None}
-    assert helm.render(EVERY_OBJECT | absent) == helm.render(EVERY_OBJECT)
-
-
 @pytest.mark.parametrize(
     "values",
     [
