@@ -35,13 +35,7 @@ async def _rows(kube: Kube, name: str, namespace: str) -> list[ExactRow]:
     cluster: Cluster = await get_resource(kube, "MessagingCluster", namespace, name)
     facts = (await request_inventory(kube, cluster, RETENTION_ONLY)).retention
     if facts is None:
-        fail("the operator runs an earlier release that doesn't support this report: upgrade the operator")
-    if any(kept.limits is None for kept in facts.topics.values()):
-        typer.echo(
-            "the operator runs an earlier release, so retentionMs, retentionBytes and compacted are null in JSON, "
-            "YAML and CSV: upgrade the operator",
-            err=True,
-        )
+        fail("the operator's response doesn't contain the retention report: run this command again")
     missing = f"the retention class isn't shown for topics whose Topic is in a namespace other than {namespace}"
     topics = await list_visible(kube, ["Topic"], namespace, missing)
     return retention_rows(facts, (namespace, name), topics, datetime.now(UTC))

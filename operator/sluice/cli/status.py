@@ -23,7 +23,7 @@ from sluice.cli.printing import format_fields, format_output, format_table, join
 from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
+from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.browse.cluster_view import ClusterSummary, NodeSummary, describe_listener, summarise_cluster
 from sluice.plan.browse.group_views import GroupListing
@@ -313,8 +313,6 @@ async def _list_objects(kube: Kube, namespace: str | None) -> tuple[list[Body], 
         *(kube.list(API_VERSION, kind, namespace) for kind in KINDS), return_exceptions=True
     )
     for kind, listed in zip(KINDS, listings, strict=True):
-        if isinstance(listed, NotFoundError) and kind == "Archive":  # which the CRDs of earlier releases lack
-            continue
         if isinstance(listed, ForbiddenError):
             hidden.append(f"{kind}s")
             if listed.code == 401 or len(hidden) == len(KINDS):

@@ -340,18 +340,6 @@ def test_a_deadline_that_makes_no_sense_is_rejected(regions, given):
     assert not regions.patches
 
 
-def test_a_standby_of_release_0_4_0_gets_no_deadline_and_the_command_says_so(regions):
-    regions.change({"status": {"restore": {"applications": None}}})
-    known = {"mode": "Switchover", "standbyId": "s1"}
-    printed = run("standby switchover west --dry-run")
-    assert yaml.safe_load(printed.stdout) == request(known)
-    assert "warning: the switchover has no time limit" in printed.stderr
-
-    regions.later = [report_promotion()]
-    assert "warning: the switchover has no time limit" in run("standby switchover west").stderr
-    assert regions.promote == known
-
-
 def test_the_command_says_if_the_request_that_it_keeps_has_no_deadline(regions):
     regions.change(request({"mode": "Switchover", "standbyId": "s1"}))
     assert "warning: the request has no deadline\n" in run("standby switchover west --timeout 0", 3).stderr
@@ -678,17 +666,6 @@ def test_a_leftover_open_now_is_cleared(regions, left, verb, expected):
     regions.change(request(left))
     run(f"standby {verb} west --timeout 0", 3)
     assert regions.promote == expected
-
-
-def test_the_command_fails_if_older_crds_drop_open_now(regions, monkeypatch):
-    patch = regions.patch
-
-    async def patch_known_fields(*arguments):
-        del arguments[-1]["spec"]["restoreFrom"]["promote"]["openNow"]
-        return await patch(*arguments)
-
-    monkeypatch.setattr(regions, "patch", patch_known_fields)
-    assert "is requested, but without openNow" in run("standby failover west --reason INC-1 --open-now", 1).stderr
 
 
 def test_an_approver_sees_that_a_failover_opens_now(regions, monkeypatch):

@@ -175,7 +175,7 @@ def _list_conditions(archive: Archive) -> Iterator[tuple[str, str]]:
 
 
 def _list_topics(status: ArchiveStatus) -> Iterator[tuple[str, str]]:
-    if status.topics is None or not (status.topic_names or status.own_topics):  # an earlier release only counts
+    if status.topics is None:
         return
     count = status.topics - len(status.own_topics)
     hint = " (-o json lists them)" if count > _MOST_NAMES else ""

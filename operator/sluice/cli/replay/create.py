@@ -139,7 +139,6 @@ def run_create(
     body = _validated_body(request)
     if note := request.selection.describe_hex_as_text():
         typer.echo(note, err=True)
-    _print_default_start(request, body["spec"])
     if not confirm_empty_flags(empty_flags, asks=not (yes or request.dry_run or output)):
         return 1
     if output is None:
@@ -148,17 +147,6 @@ def run_create(
             print_other_targets(ReplayJobSpec.model_validate(body["spec"]))
         return asyncio.run(_create(request, body, context, yes=yes, has_warned=has_warned))
     return _print_manifest(request, output, namespace)
-
-
-def _print_default_start(request: ReplayFlags, spec: Mapping[str, Any]) -> None:
-    """Print that a filter doesn't search the whole dead-letter topic, as the same flags did up to release 0.5.0."""
-    has_filter = "select" in spec or "excludeReplayed" in spec
-    if has_filter and request.start is None and _wants_waiting(request):
-        typer.echo(
-            "the filter selects only among the waiting dead letters. To include those that were already sent or given "
-            f"up, add --from {EARLIEST}",
-            err=True,
-        )
 
 
 def _print_manifest(request: ReplayFlags, output: str, namespace: str | None) -> int:

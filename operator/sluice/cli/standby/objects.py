@@ -89,13 +89,8 @@ def explain_stale_status(cluster: Cluster) -> str | None:
 
 
 def list_application_messages(restore: RestoreStatus | None) -> list[str]:
-    """The steps that applications need. An operator from before 0.5.0 reports none."""
+    """The steps that applications need."""
     return [step.message for step in (restore.applications if restore else None) or ()]
-
-
-def supports_deadlines(cluster: Cluster) -> bool:
-    """Whether the operator and the CRDs of a following standby are from 0.5.0 or later, and so report applications."""
-    return cluster.status.restore is not None and cluster.status.restore.applications is not None
 
 
 def describe_transactions(standby: StandbyStatus) -> str:

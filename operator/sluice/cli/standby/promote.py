@@ -121,14 +121,13 @@ async def _promote(kube: Kube, cluster: Cluster, standby: StandbyStatus, flags: 
     promote: dict[str, Any] = {field: value for field, value in promotion.manifest().items() if value}
     is_new = pending is None or _drop_open_now(promotion) != _drop_open_now(pending)
     if is_new:
-        await _review_new_request(kube, cluster, standby, promotion, flags)
+        await _review_new_request(kube, cluster, standby, flags)
     if flags.dry_run:
         print_note(f"nothing was changed. To request the {flags.noun}, add this to the manifest of {cluster.name}:")
         print(format_output({"spec": {"restoreFrom": {"promote": promote}}}, "yaml"))
         return 0
     if promotion != pending:
         cluster = await objects.patch_promotion(kube, cluster, promote)
-        _require_stored_open_now(cluster, promotion)
     if is_new:
         print_note(f"requested a {flags.noun} to {cluster.name}")
     elif opens_now(promotion) and not opens_now(pending):
@@ -152,24 +151,8 @@ def _drop_open_now(request: Promotion) -> Promotion:
     return request.model_copy(update={"open_now": None})
 
 
-def _require_stored_open_now(cluster: Cluster, promotion: Promotion) -> None:
-    """The API server removes a field that the CRD doesn't have."""
-    if opens_now(promotion) and not opens_now(objects.find_requested_promotion(cluster)):
-        fail(
-            f"a failover to {cluster.name} is requested, but without openNow, because the CRDs are older than 0.6.0."
-            " Upgrade Sluice in the standby's region, and then run this command again"
-        )
-
-
-async def _review_new_request(
-    kube: Kube, cluster: Cluster, standby: StandbyStatus, promotion: Promotion, flags: PromotionFlags
-) -> None:
+async def _review_new_request(kube: Kube, cluster: Cluster, standby: StandbyStatus, flags: PromotionFlags) -> None:
     """Print what the user should know before the request is made."""
-    if flags.deadline and not promotion.deadline:
-        print_note(
-            "warning: the switchover has no time limit, because the standby's operator or its CRDs are older than"
-            f" 0.5.0. If it takes too long, run: {flags.format_command(cluster, 'standby', 'cancel')}"
-        )
     _print_application_steps(cluster.status.restore, f"After the {flags.noun}, applications need these steps:")
     if flags.mode is PromotionMode.SWITCHOVER:
         await _confirm_transactions(kube, cluster, standby, flags)
@@ -207,7 +190,7 @@ def _choose_promotion(
         return _drop_open_now(pending)
     _require_no_blockers(cluster, standby, flags)
     reason = flags.reason or (pending.reason if pending else None)
-    return _build_promotion(cluster, standby, reason, flags)
+    return _build_promotion(standby, reason, flags)
 
 
 def _choose_failover(
@@ -217,7 +200,7 @@ def _choose_failover(
     if pending is not None and pending.mode is PromotionMode.FAILOVER:
         request = pending
     elif flags.reason:
-        request = _build_promotion(cluster, standby, flags.reason, flags)
+        request = _build_promotion(standby, flags.reason, flags)
         introduction = "the standby has a problem" if flags.open_now else "the failover may have to wait"
         for blocker in _list_blockers(cluster, standby.failover_blockers):
             print_note(f"{introduction}: {blocker}")
@@ -237,14 +220,14 @@ def _list_blockers(cluster: Cluster, reported: Sequence[str] | None) -> list[str
     return [blocker for blocker in blockers if blocker]
 
 
-def _build_promotion(cluster: Cluster, standby: StandbyStatus, reason: str | None, flags: PromotionFlags) -> Promotion:
+def _build_promotion(standby: StandbyStatus, reason: str | None, flags: PromotionFlags) -> Promotion:
     try:
         return Promotion(
             mode=flags.mode,
             standby_id=standby.id,
             reason=reason,
             clients_stopped=flags.clients_stopped,
-            deadline=flags.deadline if objects.supports_deadlines(cluster) else None,
+            deadline=flags.deadline,
         )
     except ValidationError as error:
         fail(f"--reason is invalid: {describe_problem(error, error.errors()[0])}", 2)

@@ -56,8 +56,8 @@ class KeptTopic(_RetentionModel):
     """Name and end of each RetentionHold that keeps it. The end is empty if the hold has none."""
     window: str = ""
     """End of its deletion window, if it is in one."""
-    limits: KeptLimits | None = None
-    """Its settings as numbers; None from operators of earlier releases."""
+    limits: KeptLimits
+    """Its settings as numbers."""
 
     @classmethod
     def of(
@@ -106,7 +106,7 @@ class ExactRow(RetentionRow):
 
     retention_ms: int | None
     retention_bytes: int | None
-    compacted: bool | None
+    compacted: bool
     oldest_record_ms: int | None
     promised_until_ms: int | None
     promised_for_ever: bool
@@ -212,9 +212,9 @@ def _make_row(name: str, class_: str, kept: KeptTopic, now: datetime) -> ExactRo
         gone_by=gone_by,
         holds=[f"{hold} until {until}" if until else hold for hold, until in kept.holds],
         window_until=kept.window,
-        retention_ms=kept.limits.retention_ms if kept.limits else None,
-        retention_bytes=kept.limits.retention_bytes if kept.limits else None,
-        compacted=kept.limits.compacted if kept.limits else None,
+        retention_ms=kept.limits.retention_ms,
+        retention_bytes=kept.limits.retention_bytes,
+        compacted=kept.limits.compacted,
         oldest_record_ms=kept.oldest_ms,
         promised_until_ms=_read_time_ms(promised),
         promised_for_ever=promised == FOR_EVER,

@@ -345,25 +345,6 @@ def test_a_rewind_whose_plan_moves_nothing_back_is_created_with_only_forward(
     assert ("forward only" in said) == (flags == "401")
 
 
-@pytest.mark.parametrize(
-    ("flags", "is_noted"),
-    [
-        ("--key 4 --yes", True),
-        ("--exclude-replayed -o yaml", True),
-        ("--key 4 --from Waiting", False),
-        ("--key 4 --from Earliest --yes", False),
-        ("--key 4 --to 1h --yes", False),
-        ("--yes", False),
-    ],
-)
-def test_a_filtered_redrive_without_a_range_says_that_it_leaves_out_what_no_longer_waits(
-    operator: Operator, flags: str, is_noted: bool
-) -> None:
-    result = run(f"{REDRIVE} {flags}")
-    assert result.exit_code == 0, result.output
-    assert ("already sent or given up, add --from Earliest" in result.stderr) == is_noted
-
-
 def test_a_copy_can_choose_partitions_by_key() -> None:
     assert yaml.safe_load(run(f"{COPY} 6h --by-key -o yaml").stdout)["spec"]["target"]["partitioning"] == "ByKey"
     assert "--by-key works only for a copy" in run(f"{REWIND} 6h --by-key -o yaml").stderr

@@ -34,7 +34,7 @@ from sluice.engine.hold.refusal import check_hold_topics
 from sluice.engine.runtime.import_requests import add_archives
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.hold.deny_acls import topic_deny_acls
-from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts
+from sluice.plan.topic.retention_report import KeptLimits, KeptTopic, RetentionFacts
 from tests.unit.engine.archive.expiry import ON_TIME, archive_old_records, put_limited_topic
 
 
@@ -296,7 +296,13 @@ async def test_an_at_most_that_comes_after_records_were_archived_is_reported_unt
 async def test_the_retention_report_counts_the_time_in_the_archive():
     world = await start_archive()
     await archive_old_records(world, "orders")
-    kept = KeptTopic(keeps="1d", shortest_ms=DAY_MS, longest_ms=2 * DAY_MS, oldest_ms=None)
+    kept = KeptTopic(
+        keeps="1d",
+        shortest_ms=DAY_MS,
+        longest_ms=2 * DAY_MS,
+        oldest_ms=None,
+        limits=KeptLimits(retention_ms=None, retention_bytes=None, compacted=False),
+    )
     facts = RetentionFacts(topics={"orders": kept, "clicks": kept})
     topics = (await add_archives(world.context, CLUSTER, facts)).topics
     assert (topics["orders"].keeps, topics["orders"].longest_ms) == ("1d; Archive main 10d", 16 * DAY_MS)

@@ -4,7 +4,7 @@ import pytest
 
 from harness.simulated_engine.world import World
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, with_broken_maximum_retentions
+from sluice.plan.topic.retention_report import KeptLimits, KeptTopic, RetentionFacts, with_broken_maximum_retentions
 from tests.unit.engine.topic.retention import (
     KEY,
     PLACE,
@@ -45,7 +45,17 @@ async def test_a_record_of_next_year_is_named_until_it_is_deleted() -> None:
     [told] = world.find_events("FutureRecords")
     assert "beyond atMost: 10d of retention class personal" in told
     assert f"(offset 1 of {PLACE})" in told
-    facts = RetentionFacts(topics={"orders": KeptTopic(keeps="7d", shortest_ms=0, longest_ms=1, oldest_ms=None)})
+    facts = RetentionFacts(
+        topics={
+            "orders": KeptTopic(
+                keeps="7d",
+                shortest_ms=0,
+                longest_ms=1,
+                oldest_ms=None,
+                limits=KeptLimits(retention_ms=None, retention_bytes=None, compacted=False),
+            )
+        }
+    )
     assert with_broken_maximum_retentions(facts, [world.get(KEY)]).topics["orders"].longest_ms is None
     expire_records(world, 2)
     await reconcile_later(world)

@@ -11,10 +11,15 @@ from sluice.engine.runtime.measurements import clear_measured_fields
 from sluice.engine.topic.drift_scan import DriftScan
 from sluice.plan.doctor.leftover_data import diagnose_leftover_data
 from sluice.plan.replicas.listed_stray_folders import MOST_LISTED_FOLDERS, limit_listed_folders
-from sluice.plan.replicas.stray_folders import StrayFolder, StrayVerdict, report_stray_folders, report_unseen_folders
+from sluice.plan.replicas.stray_folders import (
+    StrayFolder,
+    StrayVerdict,
+    report_stray_folders,
+    report_unseen_folders,
+)
 from sluice.plan.times import format_time
 from sluice.plan.topic.leftover_data import find_leftover_data
-from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, with_broken_maximum_retentions
+from sluice.plan.topic.retention_report import KeptLimits, KeptTopic, RetentionFacts, with_broken_maximum_retentions
 from tests.unit.engine.cluster.clusters import POOL
 from tests.unit.engine.topic.retention import KEY, make_retention_world, put_topic, reconcile_later, set_classes
 
@@ -52,7 +57,17 @@ async def test_a_stray_folder_breaks_the_maximum_retention_of_its_topic_until_it
     world.restart()
     condition = await read_condition(world, strayFolders=[report("bills", "orders").manifest()])
     assert (condition["status"], condition["reason"]) == ("False", "StrayFolders")
-    facts = RetentionFacts(topics={"orders": KeptTopic(keeps="7d", shortest_ms=0, longest_ms=1, oldest_ms=None)})
+    facts = RetentionFacts(
+        topics={
+            "orders": KeptTopic(
+                keeps="7d",
+                shortest_ms=0,
+                longest_ms=1,
+                oldest_ms=None,
+                limits=KeptLimits(retention_ms=None, retention_bytes=None, compacted=False),
+            )
+        }
+    )
     row = with_broken_maximum_retentions(facts, [world.get(KEY)]).topics["orders"]
     assert (row.keeps, row.longest_ms) == ("7d; longer in stray folders", None)
     assert [finding.reason for finding in diagnose_leftover_data(world.get(CLUSTER))] == ["StrayFolders"]

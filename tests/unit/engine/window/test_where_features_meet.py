@@ -10,7 +10,7 @@ from sluice.api.deleted_topic import RESTORE_ANNOTATION
 from sluice.api.objects import Key
 from sluice.engine.runtime import deletion
 from sluice.plan.topic.retention_check_findings import topics_named_by_holds
-from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, retention_rows
+from sluice.plan.topic.retention_report import KeptLimits, KeptTopic, RetentionFacts, retention_rows
 from tests.unit.engine.window.backups import WEEK, from_backup
 from tests.unit.engine.window.windows import (
     CLASSES,
@@ -188,7 +188,17 @@ async def test_a_topic_that_leaves_its_maximum_retention_is_told_so(world: World
 
 async def test_the_report_has_the_class_of_the_topic_that_owns_the_name(world: World) -> None:
     keys = [await put_used_topic(world, "payments"), put_topic(world, "plain", namespace="other")]
-    facts = RetentionFacts(topics={"orders": KeptTopic(keeps="400d", shortest_ms=0, longest_ms=None, oldest_ms=None)})
+    facts = RetentionFacts(
+        topics={
+            "orders": KeptTopic(
+                keeps="400d",
+                shortest_ms=0,
+                longest_ms=None,
+                oldest_ms=None,
+                limits=KeptLimits(retention_ms=None, retention_bytes=None, compacted=False),
+            )
+        }
+    )
     (row,) = retention_rows(facts, (CLUSTER.namespace, CLUSTER.name), [world.get(key) for key in keys], world.now)
     assert row.class_ == "payments"
 
