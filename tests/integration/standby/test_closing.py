@@ -39,7 +39,12 @@ from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.process import ArchiveWriter
 
 REQUEST = PromotionRequest(
-    id="first", mode=PromotionMode.SWITCHOVER, kafka_id="west-id", cluster="kafka/west", time_ms=0
+    id="first",
+    mode=PromotionMode.SWITCHOVER,
+    kafka_id="west-id",
+    cluster="kafka/west",
+    time_ms=0,
+    standby_id="4e57635c7f",
 )
 PERMISSIONS = {
     ("sluice", "Cluster", "kafka-cluster", "Literal"): ("Alter", "Describe"),
@@ -173,7 +178,9 @@ async def primary(kubeconfig: Path, brokers: KafkaCluster, tmp_path: Path) -> As
         made = ClosablePrimary(world, key, repository, topic, (await admin.describe_topics([topic]))[topic].id, login)
         writing = asyncio.create_task((await make_writer(world, bucket, tmp_path)).run())
         try:
-            await made.change(standbys={REQUEST.kafka_id: REQUEST.cluster})
+            await made.change(
+                standbys={REQUEST.kafka_id: REQUEST.cluster}, standby_ids={REQUEST.kafka_id: REQUEST.standby_id}
+            )
             await made.run_until(lambda handover: handover.primary and not handover.primary.blockers)
             yield made
         finally:

@@ -11,7 +11,7 @@ from sluice.api.objects import Key
 from sluice.archive.errors import ArchiveError, NameTakenError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.standby.step import KnownStandby, StandbyPass
-from sluice.plan.standby.handover import HandoverStage, PromotionRequest
+from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.promotion import is_own_request
 from sluice.plan.standby.takeover import note_takeover_attempt
 
@@ -32,9 +32,8 @@ async def join_agreement(step: StandbyPass) -> None:
     handover = step.handover
     record = step.record
     cluster = step.current.cluster
-    # A primary of release 0.4.0 drops the ids with each step of a switchover, which their return would only delay.
-    needs_id = handover.stage is HandoverStage.OPEN and record.kafka_id not in handover.standby_ids
-    if record.kafka_id not in handover.standbys or needs_id or step.is_due("listing", _CORRECT_EVERY, record.id):
+    is_listed = record.kafka_id in handover.standbys and record.kafka_id in handover.standby_ids
+    if not is_listed or step.is_due("listing", _CORRECT_EVERY, record.id):
         await step.agree(handover.with_standby(record.kafka_id, f"{cluster.namespace}/{cluster.name}", record.id))
         step.note_done("listing", record.id)
 

@@ -32,11 +32,10 @@ class AgreementName:
 
 
 class FollowingStandby(NamedTuple):
-    """A standby in the agreement, which may no longer exist. Release 0.4.0 gives no proof."""
+    """A standby in the agreement, which may no longer exist."""
 
     id: str
     cluster: str
-    can_prove: bool
 
 
 def compute_proof(key: bytes, name: AgreementName, request: PromotionRequest, stage: HandoverStage) -> str:
@@ -71,7 +70,7 @@ def explain_unallowed_request(
     if not request.proof:
         return (
             f"standby {standby_id} has given no proof that it has the root key, which spec.standbys of the primary's"
-            " Archive requires. Release 0.4.0 can't give that proof"
+            " Archive requires. If the standby's operator is older than 0.6.0, upgrade it"
         )
     if key is None or not hmac.compare_digest(
         request.proof.encode(), compute_proof(key, name, request, stage).encode()
@@ -89,9 +88,8 @@ def list_following_standbys(handover: Handover, name: AgreementName) -> list[Fol
 
 
 def _describe_standby(handover: Handover, name: AgreementName, kafka_id: str) -> FollowingStandby:
-    ids = handover.standby_ids
-    standby_id = ids.get(kafka_id) or name.derive_standby_id(kafka_id)
-    return FollowingStandby(standby_id, handover.standbys[kafka_id], kafka_id in ids)
+    standby_id = handover.standby_ids.get(kafka_id) or name.derive_standby_id(kafka_id)
+    return FollowingStandby(standby_id, handover.standbys[kafka_id])
 
 
 def drop_standbys(
@@ -105,7 +103,8 @@ def drop_standbys(
     if handover.dropped_ms and abs(now_ms - handover.dropped_ms) >= _RETURN_MS:
         handover = replace(handover, dropped_standbys={}, dropped_ms=0)
     report = handover.primary
-    # A standby of release 0.4.0 removes the list and `keeps_deadlines` with each write, which is no change of the spec.
+    # A standby that is too old still follows, and removes the list and `keeps_deadlines` with each write. Taking that
+    # for a change of the spec would drop it again each time that it adds itself.
     if allowed is None or report is None or not report.keeps_deadlines:
         return handover, []
     before = report.allowed_standbys
@@ -152,16 +151,13 @@ def format_standbys_line(ids: Iterable[str]) -> str:
 
 
 def warn_of_standby_choice(allowed: Collection[str] | None, following: Collection[FollowingStandby]) -> list[str]:
-    """The primary's warnings about its ``spec.standbys``."""
-    if allowed is not None:
-        return warn_of_missing_proofs(each for each in following if each.id in allowed)
-    if not following:
+    """The primary's warning if it has standbys, but no ``spec.standbys``."""
+    if allowed is not None or not following:
         return []
     names = " and ".join(f"{each.cluster} with id {each.id}" for each in following)
-    upgrade = "" if all(each.can_prove for each in following) else "upgrade the standby's operator, and then "
     warning = (
         "spec.standbys isn't set, so any standby can close this cluster, and so can anyone who has the archive writer's"
-        f" keys. To allow only {names}, {upgrade}add this line to the Archive's spec:"
+        f" keys. To allow only {names}, add this line to the Archive's spec:"
         f" {format_standbys_line(each.id for each in following)}"
     )
     return [warning]
@@ -173,17 +169,6 @@ def describe_unlisted_standbys(allowed: Collection[str] | None, following: Itera
         f"{each.cluster} with id {each.id}" for each in following if allowed is not None and each.id not in allowed
     ]
     return f"it won't close for {name_items('standby', names)}, which spec.standbys doesn't list" if names else ""
-
-
-def warn_of_missing_proofs(following: Iterable[FollowingStandby]) -> list[str]:
-    """Warnings about standbys of release 0.4.0. They appear in both regions, because that release can't find out."""
-    return [
-        f"the primary won't close for standby {each.cluster} with id {each.id}, not even after a failover. The"
-        " primary's Archive sets spec.standbys, but that standby runs release 0.4.0, which can't prove that it has the"
-        " root key. Upgrade the standby's operator"
-        for each in following
-        if not each.can_prove
-    ]
 
 
 def is_unlisted(primary: PrimaryReport | None, standby_id: str) -> bool:

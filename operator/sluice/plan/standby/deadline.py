@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from sluice.api.duration import milliseconds
 from sluice.api.standby import Promotion, PromotionMode
-from sluice.plan.standby.handover import PrimaryReport, PromotionRequest
+from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.times import format_ms
 
 
@@ -27,16 +27,8 @@ def explain_missed_deadline(request: PromotionRequest, now_ms: int) -> str:
     return f"it didn't finish by its deadline, {format_ms(request.deadline_ms)}"
 
 
-def warn_of_ignored_deadline(wanted: Promotion | None, primary: PrimaryReport | None) -> list[str]:
-    """A warning if the request is a failover, or if the primary's operator is too old for its deadline."""
-    if wanted is None or wanted.deadline is None:
+def warn_of_ignored_deadline(wanted: Promotion | None) -> list[str]:
+    """A warning if a failover has a deadline."""
+    if wanted is None or wanted.deadline is None or wanted.mode is not PromotionMode.FAILOVER:
         return []
-    if wanted.mode is PromotionMode.FAILOVER:
-        return ["spec.restoreFrom.promote.deadline has no effect, because a failover has no time limit"]
-    if primary is None or primary.keeps_deadlines:
-        return []
-    warning = (
-        "the switchover has no time limit, because the primary's operator runs release 0.4.0, which ignores deadlines."
-        " If the switchover takes too long, cancel it with kubectl sluice standby cancel"
-    )
-    return [warning]
+    return ["spec.restoreFrom.promote.deadline has no effect, because a failover has no time limit"]

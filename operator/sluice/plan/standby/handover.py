@@ -52,7 +52,7 @@ class PrimaryReport:
         long_transactions: the producers with open transactions that have a long timeout; None if that is unknown.
         aborted_transactions: the transactional ids that the current switchover has aborted; None if that is unknown.
         allowed_standbys: the ``spec.standbys`` of its Archive; None if it closes for any standby.
-        keeps_deadlines: it cancels a switchover at the deadline, which release 0.4.0 doesn't.
+        keeps_deadlines: it cancels a switchover at the deadline. Standbys take an operator without it for too old.
         removed_topics: the ids of those `Handover.kept_topics` that are gone, or are deliberately no longer archived.
     """
 
@@ -143,7 +143,7 @@ class Handover:
     Attributes:
         number: its position in the chain, or 0 if the chain is empty.
         standbys: by Kafka id, the MessagingClusters that follow the archive, as ``namespace/name``.
-        standby_ids: by Kafka id, the ids of these standbys, except for those that run release 0.4.0.
+        standby_ids: by Kafka id, the ids of these standbys, except for those that are too old for a switchover.
         request: the promotion, in every stage but `OPEN`.
         cancelled: the id of the last request that was cancelled. It is never accepted again.
         cancelled_because: the reason, if it was the primary that cancelled it.
@@ -199,8 +199,9 @@ class Handover:
 
     @property
     def was_closed_by_acls(self) -> bool:
-        """Whether a switchover has closed the primary without relying on a person to stop its clients."""
-        return self.final is not None and self.primary is not None and not self.primary.stop_clients_because
+        """Whether a switchover keeps the primary closed without relying on a person to stop its clients."""
+        uses_acls = self.primary is not None and not self.primary.stop_clients_because
+        return self.final is not None and uses_acls and not self.open_because
 
     def find_cancellation(self, request_id: str) -> str | None:
         """The reason why this request was cancelled, which is empty if the standby did that. None if it wasn't."""
@@ -235,7 +236,6 @@ class Handover:
 
     def release(self, because: str) -> Handover:
         """The agreement in which nobody vouches any more that the previous primary is closed."""
-        # A new primary of release 0.4.0 looks at the loss, or at the report if there is no loss.
+        # The previous primary's operator clears the reason when it changes the loss to closed again.
         loss = self.loss and replace(self.loss, is_closed=False)
-        report = self.primary and replace(self.primary, stop_clients_because=because)
-        return replace(self, open_because=because, loss=loss, primary=report)
+        return replace(self, open_because=because, loss=loss)

@@ -66,8 +66,8 @@ def describe_kept_topics(names: Collection[str]) -> str:
         " confirmed a deletion or a change of the Archive. The standby keeps its copy, which receives no new records,"
         " and which neither retention nor atMost limits. If this continues, check that Sluice's ACLs on the primary"
         " include the topic, that the AllTopicsArchived condition of the primary's Archive is true, and that the"
-        " primary's operator is running and is newer than 0.4.0. If you no longer need such a topic, delete it on the"
-        " standby"
+        " primary's operator is running and has release 0.6.0 or later. If you no longer need such a topic,"
+        " delete it on the standby"
     )
 
 

@@ -14,6 +14,7 @@ from sluice.plan.restore.frozen_plan import describe_holes
 from sluice.plan.restore.missing_records_confirmation import LEFT_BEHIND
 from sluice.plan.standby.allowed_standbys import list_unlisted_blockers
 from sluice.plan.standby.handover import Handover, HandoverStage
+from sluice.plan.standby.old_regions import list_old_primary_blockers
 from sluice.plan.standby.open_now import opens_now
 from sluice.plan.standby.opening import name_promotion
 from sluice.plan.standby.progress import StandbyProgress, name_standby_holes
@@ -161,9 +162,10 @@ def list_promotion_blockers(
     if handover.primary is None:
         before_closing.append(
             "the primary's operator hasn't responded, so it isn't running or is too old for a switchover. Start it, or"
-            " upgrade it to the standby's version"
+            " upgrade Sluice in that region to 0.6.0"
         )
     else:
+        before_closing += list_old_primary_blockers(handover.primary)
         before_closing += [*handover.primary.blockers, *list_unlisted_blockers(handover.primary, record.id)]
         if unarchived := sorted(set(handover.primary.unarchived) - set(list_left_behind(spec))):
             new_entries = [f"{LEFT_BEHIND}{name}" for name in unarchived]

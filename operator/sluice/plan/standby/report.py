@@ -60,7 +60,7 @@ def report_standby(
     promoted_id = spec.promote.standby_id if spec.promote else None
     ignored_fields = warn_of_ignored_fields(record.id, promoted_id, follows=spec.follow)
     wanted = promotion.find_wanted_promotion(spec, record)
-    ignored_in_request = [*warn_of_ignored_deadline(wanted, seen.handover.primary), *warn_of_ignored_open_now(wanted)]
+    ignored_in_request = [*warn_of_ignored_deadline(wanted), *warn_of_ignored_open_now(wanted)]
     following = f"this cluster is a standby of Kafka cluster {record.primary_kafka_id}"
     waits = seen.progress.list_waits()
     summary = join_sentences([following, *waits, *blockers.problems, *blockers.differences, *ignored_fields])

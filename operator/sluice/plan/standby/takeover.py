@@ -26,14 +26,8 @@ def has_taken_over(handover: Handover, record: StandbyRecord) -> bool:
     request, attempt = handover.request, record.takeover
     if request is None or handover.promoted != record.kafka_id:
         return False
-    # A previous primary of release 0.4.0 drops the token, but keeps the time.
-    if attempt is not None and request.time_ms == attempt.time_ms and request.token in ("", attempt.token):
-        return True
-    # A standby of release 0.4.0 takes over with the request as it was approved.
-    approved = record.promotion.request if record.promotion else None
-    return (
-        approved is not None and not request.token and (approved.id, approved.time_ms) == (request.id, request.time_ms)
-    )
+    # A previous primary that is too old drops the token when it closes after a failover, but keeps the time.
+    return attempt is not None and request.time_ms == attempt.time_ms and request.token in ("", attempt.token)
 
 
 def cancel_own_switchover(handover: Handover, record: StandbyRecord) -> Handover:

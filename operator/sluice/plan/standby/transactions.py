@@ -86,7 +86,7 @@ def describe_long_transactions(names: Sequence[str] | None, *, can_abort: bool) 
     if names is None:
         return (
             "it is unknown whether the primary has open transactions with a long timeout. Its operator may be older"
-            " than 0.5.0, or may not be allowed to describe all transactional ids"
+            " than 0.6.0, or may not be allowed to describe all transactional ids"
         )
     if not names:
         return "the primary has no open transactions with a timeout of more than a minute"
@@ -120,7 +120,7 @@ def warn_of_aborted_transactions(report: PrimaryReport | None, mode: PromotionMo
     if (ids := report.aborted_transactions) is None:
         unknown = (
             "it is unknown whether the switchover has aborted transactions. The previous primary's operator may be"
-            " older than 0.5.0, or may not be allowed to describe and abort all transactions"
+            " older than 0.6.0, or may not be allowed to describe and abort all transactions"
         )
         return [unknown] if mode is PromotionMode.SWITCHOVER else []
     if not ids:

@@ -26,12 +26,17 @@ FOLLOW = RESTORE | {"follow": True}
 PRIMARY = "primary:1"
 
 
+def make_report(**fields):
+    """The report of a primary whose operator is recent enough for a switchover."""
+    return PrimaryReport(keeps_deadlines=True, **fields)
+
+
 async def create_standby(world, restore=FOLLOW, **spec):
     """The world's Kafka becomes ``world.primary``, and a new one takes its place."""
     await archive_kafka(world)
     world.primary = await lose_everything(world, restore, **spec)
     world.network.add(PRIMARY, world.primary)
-    await change_handover(world, primary=PrimaryReport(long_transactions=(), aborted_transactions=()))
+    await change_handover(world, primary=make_report(long_transactions=(), aborted_transactions=()))
     await world.settle(CLUSTER)  # the first reconciliation only makes the cluster's other objects wait
     return world.primary
 

@@ -9,7 +9,6 @@ from sluice.api.base import REQUESTED_BY
 from sluice.journal.standby_record import StandbyRecords
 from sluice.plan.approval.approvers import APPROVED_BY, GLASS_BROKEN_BY
 from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.standby.handover import PrimaryReport
 from sluice.plan.standby.opening import UNCANCELLED_PROMOTION
 from sluice.plan.times import format_time
 from tests.unit.engine.archive.archives import open_bucket
@@ -21,6 +20,7 @@ from tests.unit.engine.standby.standbys import (
     archive_primary,
     change_handover,
     change_restore_from,
+    make_report,
     promote,
     read_standby,
     start_standby,
@@ -30,7 +30,7 @@ from tests.unit.engine.standby.standbys import (
 async def start_lagging_standby(world, approvals=1):
     """Ann's standby needs the primary's approvals, and its workers haven't copied the last record."""
     await start_standby(world, annotations={REQUESTED_BY: "ann"})
-    await change_handover(world, primary=PrimaryReport(approvals=approvals))
+    await change_handover(world, primary=make_report(approvals=approvals))
     world.primary.produce("orders", 2, b"last")
     await archive_primary(world)
     await look(world)

@@ -10,13 +10,13 @@ from sluice.api.base import REQUESTED_BY
 from sluice.cli.replay.audit_and_report import entry_of
 from sluice.journal.standby_record import StandbyRecords
 from sluice.plan.approval.approvers import GLASS_BROKEN_BY
-from sluice.plan.standby.handover import PrimaryReport
 from tests.unit.engine.restore.restores import advance, read_restore, restart_operator, run_workers, story
 from tests.unit.engine.standby.promotions import approve
 from tests.unit.engine.standby.standbys import (
     archive_primary,
     change_handover,
     change_restore_from,
+    make_report,
     promote,
     read_handover,
     read_standby,
@@ -27,7 +27,7 @@ from tests.unit.engine.standby.standbys import (
 async def request_slow_promotion(world, mode="Failover", **fields):
     """Ann requests a promotion that needs an approval, while the topics ``big`` and ``huge`` are being filled."""
     await start_standby(world, annotations={REQUESTED_BY: "ann"})
-    await change_handover(world, primary=PrimaryReport(approvals=1))
+    await change_handover(world, primary=make_report(approvals=1))
     if mode == "Failover":
         for name in ("big", "huge"):
             world.primary.create_topic(name, 1)

@@ -85,7 +85,7 @@ async def test_with_a_primary_of_the_fourth_release_a_person_deletes_the_topic(w
     await hide_orders(world)
     await change_handover(world, kept_topics={})  # that release drops the list, and confirms nothing
     await advance(world, 1)
-    assert "newer than 0.4.0" in read_standby(world)["switchoverBlockers"][0]
+    assert "has release 0.6.0 or later" in read_standby(world)["switchoverBlockers"][0]
     assert (await read_handover(world)).kept_topics
     world.kafka.delete_topic("orders")
     await advance(world, 2)

@@ -11,11 +11,18 @@ from sluice.engine.restore.step import RestoreReadiness
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.standby import map_size
-from sluice.plan.standby.handover import PrimaryReport
 from sluice.plan.standby.record import PartitionFill, StandbyTopic
 from sluice.plan.times import format_time
 from tests.unit.engine.restore.restores import advance, pass_time, restart_operator, story
-from tests.unit.engine.standby.standbys import FOLLOW, change_handover, check_copy, follow, promote, start_standby
+from tests.unit.engine.standby.standbys import (
+    FOLLOW,
+    change_handover,
+    check_copy,
+    follow,
+    make_report,
+    promote,
+    start_standby,
+)
 
 COMPACTED = {"cleanup.policy": "compact"}
 
@@ -30,7 +37,7 @@ async def grow_map(world, config=COMPACTED, price=b"1"):
     world.kafka.create_topic("prices", 1, config)
     world.kafka.produce("prices", 0, (b"tea", price), (b"rice", price))
     primary = await start_standby(world, FOLLOW | {"parallelism": 1})
-    await change_handover(world, primary=PrimaryReport(is_recently_verified=True))
+    await change_handover(world, primary=make_report(is_recently_verified=True))
     for _ in range(4):  # each run of the workers starts a page of the map
         primary.produce("orders", 0, b"a", b"b")
         for number, log in enumerate(primary.topics["orders"].partitions):
@@ -90,10 +97,10 @@ async def test_the_refill_waits_while_the_primary_is_silent(world):
 @story
 async def test_a_true_copy_is_kept_with_a_warning_until_the_archive_has_been_verified(world):
     await grow_map(world)
-    await change_handover(world, primary=PrimaryReport())
+    await change_handover(world, primary=make_report())
     assert "until Sluice fills topic prices again" in str((await follow(world))["warnings"])
     assert not world.deleted_topics
-    await change_handover(world, primary=PrimaryReport(is_recently_verified=True))
+    await change_handover(world, primary=make_report(is_recently_verified=True))
     assert "offset map" not in str((await follow(world)).get("warnings"))
     assert world.deleted_topics == ["prices"]
 

@@ -8,7 +8,6 @@ from harness.simulated_engine.world import CLUSTER
 from harness.simulation.kafka import NewRecord
 from harness.simulation.kafka.groups import Commit
 from harness.simulation.kafka.settings import STRING, TOPIC_SETTINGS, Setting
-from sluice.plan.standby.handover import PrimaryReport
 from tests.support.commit_metadata import commit_of_streams, read_metadata
 from tests.unit.engine.restore.restores import advance, pass_time, read_records, story, write_old_points
 from tests.unit.engine.standby.standbys import (
@@ -17,6 +16,7 @@ from tests.unit.engine.standby.standbys import (
     check_copy,
     close_primary,
     follow,
+    make_report,
     promote,
     start_standby,
 )
@@ -104,7 +104,7 @@ async def test_for_a_point_without_defaults_the_primarys_report_has_them(world):
     with write_old_points():
         await start_standby(world)
     defaults = {"cleanup.policy": "delete", "retention.ms": YEAR_MS, "retention.bytes": "-1"}
-    await change_handover(world, primary=PrimaryReport(defaults=defaults))
+    await change_handover(world, primary=make_report(defaults=defaults))
     assert await fail_over(world) == []
     assert world.kafka.topics["history"].config == {"retention.ms": YEAR_MS}
 

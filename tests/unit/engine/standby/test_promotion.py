@@ -31,6 +31,7 @@ from tests.unit.engine.standby.standbys import (
     close_primary,
     create_standby,
     find_topic_id,
+    make_report,
     promote,
     read_handover,
     read_standby,
@@ -39,15 +40,12 @@ from tests.unit.engine.standby.standbys import (
 
 
 @story
-@pytest.mark.parametrize("keeps_deadlines", [False, True])
-async def test_a_deadline_reaches_the_primary_and_the_status_says_if_it_is_ignored(world, keeps_deadlines):
+async def test_a_deadline_reaches_the_primary(world):
     await start_standby(world)
-    await change_handover(world, primary=PrimaryReport(keeps_deadlines=keeps_deadlines))
     promote(world, deadline="10m")
     await advance(world, 1)
     request = (await read_handover(world)).request
     assert request.deadline_ms - request.time_ms == pytest.approx(600_000, abs=1000)
-    assert ("has no time limit" in read_restore(world)["message"]) != keeps_deadlines
 
 
 @story
@@ -118,9 +116,10 @@ async def test_a_switchover_that_the_primary_has_cancelled_is_not_requested_agai
     ("report", "reason", "solution"),
     [
         (None, "too old for a switchover", None),
-        (PrimaryReport(blockers=("a replay is running",)), "a replay is running", None),
-        (PrimaryReport(unarchived=("logs",)), 'add "topics/logs"', {"allowMissing": ["topics/logs"]}),
-        (PrimaryReport(stop_clients_because="no ACLs"), "Stop all its clients", {"promote": {"clientsStopped": True}}),
+        (PrimaryReport(), "Upgrade Sluice in that region to 0.6.0", None),
+        (make_report(blockers=("a replay is running",)), "a replay is running", None),
+        (make_report(unarchived=("logs",)), 'add "topics/logs"', {"allowMissing": ["topics/logs"]}),
+        (make_report(stop_clients_because="no ACLs"), "Stop all its clients", {"promote": {"clientsStopped": True}}),
     ],
 )
 @story
@@ -133,7 +132,7 @@ async def test_the_primary_remains_open_while_a_switchover_is_blocked(world, rep
     if solution:
         change_restore_from(world, **solution)
     else:
-        await change_handover(world, primary=PrimaryReport())
+        await change_handover(world, primary=make_report())
     await advance(world, 1)
     assert (await read_handover(world)).stage == "Requested"
 
@@ -192,7 +191,7 @@ async def test_the_start_and_each_promotion_need_their_own_approval(world):
 @story
 async def test_the_approvals_of_a_withdrawn_request_do_not_count_for_an_identical_one(world, mode, other):
     await start_standby(world, annotations={REQUESTED_BY: "ann"})
-    await change_handover(world, primary=PrimaryReport(approvals=2))
+    await change_handover(world, primary=make_report(approvals=2))
     promote(world, mode)
     await advance(world, 1)
     approve(world, "bob")
@@ -211,7 +210,7 @@ async def test_the_approvals_of_a_withdrawn_request_do_not_count_for_an_identica
 @story
 async def test_a_failover_needs_the_approvals_that_the_primary_required(world):
     await start_standby(world)
-    await change_handover(world, primary=PrimaryReport(approvals=1))
+    await change_handover(world, primary=make_report(approvals=1))
     promote(world, "Failover")
     assert (await advance(world, 2))["phase"] == "AwaitingApproval"
 

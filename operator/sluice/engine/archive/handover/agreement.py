@@ -31,6 +31,7 @@ from sluice.plan.standby.allowed_standbys import (
     warn_of_standby_choice,
 )
 from sluice.plan.standby.handover import Handover, HandoverStage
+from sluice.plan.standby.old_regions import warn_of_old_standbys
 from sluice.plan.text import join_sentences
 
 logger = logging.getLogger(__name__)
@@ -106,7 +107,11 @@ class PrimaryAgreement:
         allowed = self.scan.archive.spec.standbys
         warnings = warn_of_standby_choice(allowed, following)
         if handover.stage is HandoverStage.OPEN:
-            notes = describe_unlisted_standbys(allowed, following), describe_unknown_state(allowed, following)
+            notes = [describe_unlisted_standbys(allowed, following), describe_unknown_state(allowed, following)]
+            if allowed is None:
+                notes += warn_of_old_standbys(handover)
+            else:  # this primary then wouldn't close after their failover either
+                warnings += warn_of_old_standbys(handover)
             detail = join_sentences(filter(None, [detail, *notes]))
         status = build_handover_status(handover, detail, compacted)
         await self.show_status(status.model_copy(update={"warnings": warnings or None}))

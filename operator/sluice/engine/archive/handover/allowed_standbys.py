@@ -12,11 +12,9 @@ from sluice.plan.standby.allowed_standbys import (
     describe_dropped_standby,
     drop_standbys,
     explain_unallowed_request,
-    list_following_standbys,
-    warn_of_missing_proofs,
-    warn_of_standby_choice,
 )
 from sluice.plan.standby.handover import HandoverStage, PrimaryReport
+from sluice.plan.standby.old_regions import list_old_standby_blockers
 
 
 async def explain_unallowed(agreement: PrimaryAgreement) -> str:
@@ -66,21 +64,12 @@ async def drop_removed_standbys(agreement: PrimaryAgreement) -> None:
 
 
 def add_standby_choice(agreement: PrimaryAgreement, report: PrimaryReport) -> PrimaryReport:
-    """Return the primary's report with the standbys that ``spec.standbys`` allows, and with warnings about them.
-
-    A standby of release 0.4.0 doesn't read that list and can't prove its identity. If no other standby follows, the
-    warnings are therefore also added as blockers of a switchover.
-    """
+    """Return the primary's report with the standbys that ``spec.standbys`` allows, and with those that are too old."""
     allowed = agreement.scan.archive.spec.standbys
     report = replace(report, allowed_standbys=None if allowed is None else tuple(sorted(allowed)))
-    if allowed is None or agreement.handover.stage in SWITCHING:
+    if agreement.handover.stage in SWITCHING:  # a blocker would cancel the switchover
         return report
-    following = list_following_standbys(agreement.handover, agreement.name)
-    # All standbys get the same report, and release 0.4.0 leaves a deleted standby in the agreement.
-    if any(each.can_prove for each in following):
-        return replace(report, warnings=(*report.warnings, *warn_of_standby_choice(allowed, following)))
-    warnings = warn_of_missing_proofs(following)
-    return replace(report, warnings=(*report.warnings, *warnings), blockers=(*report.blockers, *warnings))
+    return replace(report, blockers=(*report.blockers, *list_old_standby_blockers(agreement.handover)))
 
 
 async def refuse_promotion(agreement: PrimaryAgreement, why: str) -> None:

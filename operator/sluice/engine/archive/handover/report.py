@@ -114,7 +114,7 @@ async def explain_unclosable(scan: ArchiveScan) -> str:
 
 
 async def _read_defaults(scan: ArchiveScan) -> Mapping[str, str]:
-    """Restore points have the defaults too, but a standby of release 0.4.0 reads them only here."""
+    """Restore points have the defaults too, but a standby of release 0.4.0, which still follows, reads only these."""
     defaults: dict[str, str] = {}
     for names in batched(sorted(scan.selection.names.values()), NAMES_PER_REQUEST, strict=False):
         node = (await scan.admin.broker_ids())[0]  # always the same one, in case the brokers' defaults differ

@@ -23,6 +23,7 @@ from sluice.plan.handover.closing import DENY_READ, DENY_WRITE, Standstill, Topi
 from sluice.plan.hold.deny_acls import EVERYBODY
 from sluice.plan.standby.deadline import limit_deadline
 from sluice.plan.standby.handover import FinalState, HandoverStage, PrimaryReport, PromotionRequest
+from sluice.plan.standby.old_regions import explain_old_request
 from sluice.plan.text import name_items
 
 
@@ -77,7 +78,8 @@ async def report_or_accept(agreement: PrimaryAgreement, long_transactions: tuple
     if request is None:
         await agreement.write(replace(handover, primary=report))
     elif refusal := (
-        await explain_unallowed(agreement)
+        explain_old_request(request)
+        or await explain_unallowed(agreement)
         or explain_stale_request(request, scan.context.archives.read_clock_ms())
         or explain_refused_switchover(report, request)
         or await _explain_long_closure(scan, topics)

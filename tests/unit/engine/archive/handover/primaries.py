@@ -15,8 +15,15 @@ from tests.unit.engine.archive.archives import find_jobs, open_bucket, read_assi
 from tests.unit.engine.restore.restores import pass_time
 
 ARCHIVE = Key("Archive", CLUSTER.namespace, "main")
+WEST = "4e57635c7f"
 REQUEST = PromotionRequest(
-    id="4f1c", mode=PromotionMode.SWITCHOVER, kafka_id="west-id", cluster="kafka/west", time_ms=0, requested_by="ann"
+    id="4f1c",
+    mode=PromotionMode.SWITCHOVER,
+    kafka_id="west-id",
+    cluster="kafka/west",
+    time_ms=0,
+    requested_by="ann",
+    standby_id=WEST,
 )
 
 
@@ -54,7 +61,7 @@ async def followed_primary(world, *, closable=True, **spec):
     await world.settle(CLUSTER)
     await world.settle(world.put_archive(**spec))
     async with run_writer(world) as writer:
-        await change_handover(world, standbys={"west-id": "kafka/west"})
+        await change_handover(world, standbys={"west-id": "kafka/west"}, standby_ids={"west-id": WEST})
         await run_for(world, 2)
         yield writer
 

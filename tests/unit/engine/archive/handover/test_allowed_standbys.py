@@ -17,6 +17,7 @@ from tests.unit.engine.archive.archives import find_jobs, open_bucket, read_volu
 from tests.unit.engine.archive.handover.primaries import (
     ARCHIVE,
     REQUEST,
+    WEST,
     cancel,
     change_handover,
     followed_primary,
@@ -29,7 +30,6 @@ from tests.unit.engine.archive.handover.primaries import (
 from tests.unit.engine.restore.restores import pass_time, restart_operator, story
 
 OPEN = {"Read", "Write"}
-WEST = "4e57635c7f"
 
 
 async def read_name(world):
@@ -58,7 +58,6 @@ def list_findings(world):
 @story
 async def test_a_primary_without_a_list_warns_once_with_the_line_to_add(world):
     async with followed_primary(world):
-        await change_handover(world, standby_ids={"west-id": WEST})
         await run_for(world, 3)
         [warning] = read_warnings(world)
         assert warning.endswith(f'add this line to the Archive\'s spec: standbys: ["{WEST}"]')
@@ -72,16 +71,17 @@ async def test_a_primary_without_a_list_warns_once_with_the_line_to_add(world):
 
 
 @story
-async def test_a_listed_standby_of_the_previous_release_is_told_that_it_cannot_switch_over(world):
+async def test_a_listed_standby_that_is_too_old_to_give_a_proof_closes_no_primary(world):
     async with followed_primary(world, standbys=[]):
+        await change_handover(world, standby_ids={})
         old_id = (await read_name(world)).derive_standby_id("west-id")
         world.put_archive(standbys=[old_id])
         await run_for(world, 1)
         finding, report = list_findings(world)["StandbyNotAllowed"], (await read_handover(world)).primary
-        assert "release 0.4.0, which can't prove that it has the root key" in finding
-        assert report.blockers == report.warnings == (finding,)
+        assert "can't prove that it has the root key" in finding
+        assert report.blockers == (finding,)
 
-        await change_handover(world, stage=HandoverStage.PROMOTED, request=REQUEST)
+        await change_handover(world, stage=HandoverStage.PROMOTED, request=replace(REQUEST, standby_id=""))
         await run_for(world, 2)
         assert f"standby {old_id} has given no proof" in read_message(world)
         assert list_allowed(world) == OPEN

@@ -94,7 +94,8 @@ async def test_a_running_standby_adds_itself_again_and_then_remains(world, other
 async def test_a_write_of_release_0_4_is_no_change_of_the_list_and_its_standby_can_be_dropped(world):
     async with followed_primary(world, standbys=[]):
         report = (await read_handover(world)).primary
-        await change_handover(world, primary=replace(report, allowed_standbys=None, keeps_deadlines=False))
+        old_report = replace(report, allowed_standbys=None, keeps_deadlines=False)
+        await change_handover(world, primary=old_report, standby_ids={})
         await run_for(world, 2)
         assert list((await read_handover(world)).standbys) == ["west-id"]
 

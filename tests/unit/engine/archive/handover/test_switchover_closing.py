@@ -404,7 +404,7 @@ def test_only_an_erasure_that_still_changes_its_topic_prevents_a_switchover(phas
 @story
 async def test_acls_are_not_trusted_with_iam(world):
     await world.settle(world.put_archive())
-    await change_handover(world, standbys={"west-id": "kafka/west"})
+    await change_handover(world, standbys={"west-id": "kafka/west"}, standby_ids={"west-id": "4e57635c7f"})
     world.log_in_by_iam()
     await run_for(world, 1)
     assert "IAM" in (await read_handover(world)).primary.stop_clients_because
