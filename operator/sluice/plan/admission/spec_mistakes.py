@@ -1,6 +1,7 @@
 """Finds mistakes in specs that the CRDs accept, or that they would reject without explaining the solution.
 
-A new mistake is refused if it can't work; one that was stored before gets a warning.
+A new mistake is refused if it can't work. A stored one gets a warning, except that an ambiguous duration or a group's
+own dead-letter topic has to be fixed with the next edit of the spec.
 """
 
 import json
@@ -42,6 +43,8 @@ _BOUNDS: Final = ("from", "to", "snapshotAt", "startPosition")
 """Fields whose ``time`` is a timestamp. Elsewhere it may be a name that users chose, such as a header's."""
 _WITHOUT_ZONE: Final = re.compile(r"(\d{4}-\d\d-\d\d)(?:[Tt ](\d\d:\d\d)(:\d\d(?:\.\d{1,9})?)?)?", re.ASCII)
 _CONFIGS: Final = ("config", "allowShorterRetention")
+_EDITED_IN_INCIDENTS: Final = ("MessagingCluster", "Archive", "ReplayJob", "User")
+"""A failover, a takeover, a suspension and the removal of an ACL edit these specs, so no old mistake may block them."""
 
 
 @dataclass
@@ -77,9 +80,10 @@ def find_spec_mistakes(
         accepted = [before]
     elif body["kind"] == "Topic":
         accepted = [window.spec.former.spec for window in windows]
+    must_fix = bool(old) and spec != before and body["kind"] not in _EDITED_IN_INCIDENTS
     for sentence in _find_ambiguous(body["kind"], spec):
         was_accepted = any(sentence in _find_ambiguous(body["kind"], previous) for previous in accepted)
-        mistakes.add(sentence, refuses=not was_accepted)
+        mistakes.add(sentence, refuses=must_fix or not was_accepted)
     match body["kind"]:
         case "Topic":
             _check_config(mistakes, spec, accepted, cluster)
@@ -92,8 +96,7 @@ def find_spec_mistakes(
                 where = f"{{}} of retention class {class_['name']}"
                 mistakes.warnings += _find_misread_units(class_, old_classes.get(class_["name"], {}), where)
         case "ConsumerGroup":
-            problem = _find_own_topic(spec)
-            mistakes.add(problem, refuses=problem != _find_own_topic(before))
+            mistakes.add(_find_own_topic(spec), refuses=spec != before)
         case "User" if cluster is not None:
             _check_user(mistakes, spec, before, cluster)
     return mistakes

@@ -6,7 +6,7 @@ kind of resource (``Write`` on a Group). Or their hosts differ from the text tha
 
 import ipaddress
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from sluice.api.body import spec_of
@@ -144,44 +144,35 @@ def _is_reserved(acl: Acl) -> bool:
 
 
 def check_user_acls(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> tuple[list[str], list[str]]:
-    """Refusals for a User's new ineffective ACLs, and warnings for those that ``old`` already had."""
+    """Refusals and warnings for a User's ineffective ACLs.
+
+    A mistake that ``old`` already had must never keep anybody from taking access away. So it is only a warning, unless
+    the edit allows something new.
+    """
     if "deletionTimestamp" in body["metadata"]:
         return [], []
-    problems = [*_find_resource_problems(body, old), *_find_host_problems(body, old)]
-    refusals = dict.fromkeys(problem for problem, is_old in problems if not is_old)
-    warnings = dict.fromkeys(problem for problem, is_old in problems if is_old)
-    return list(refusals), list(warnings)
+    problems = _list_problems(body)
+    tolerated = _list_problems(old) if old is not None and _list_allowed(body) <= _list_allowed(old) else []
+    return [each for each in problems if each not in tolerated], [each for each in problems if each in tolerated]
 
 
-def _find_resource_problems(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> Iterator[tuple[str, bool]]:
-    """Yield each problem of an ACL's name or operations, and whether ``old`` already had that problem."""
-    old_acls = _acls(old) if old is not None else []
-    old_operations: dict[tuple[str, str | None, str], set[str]] = {}
-    for resource, operations in old_acls:
-        old_operations.setdefault(resource, set()).update(unchecked_operations(resource[0], operations))
-    for resource, operations in _acls(body):
-        problem = name_problem(*resource)
-        if problem is not None:
-            yield problem, resource in old_operations
-        problem = operations_problem(resource[0], resource[1], operations)
-        if problem is not None:
-            unchecked = set(unchecked_operations(resource[0], operations))
-            yield problem, unchecked <= old_operations.get(resource, set())
+def _list_problems(body: Mapping[str, Any]) -> list[str]:
+    """The problems of the names, operations and hosts of a User's ACLs."""
+    problems: list[str | None] = []
+    for (resource, name, pattern), operations in _acls(body):
+        problems += name_problem(resource, name, pattern), operations_problem(resource, name, operations)
+    problems += [find_host_problem(acl.get("host", ANY)) for acl in spec_of(body).get("acls") or ()]
+    return list(dict.fromkeys(filter(None, problems)))
 
 
-def _find_host_problems(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> Iterator[tuple[str, bool]]:
-    """Yield each problem of an ACL's host, and whether ``old`` already had that problem."""
-    old_entries = _list_hosts(old) if old is not None else []
-    for entry in _list_hosts(body):
-        problem = find_host_problem(entry[-1])
-        if problem is not None:
-            yield problem, entry in old_entries
-
-
-def _list_hosts(body: Mapping[str, Any]) -> list[tuple[str, str | None, str]]:
-    """Resource, name and host of each ACL."""
-    acls = spec_of(body).get("acls") or ()
-    return [(acl["resource"], acl.get("name"), acl.get("host", ANY)) for acl in acls]
+def _list_allowed(body: Mapping[str, Any]) -> set[tuple[str | None, ...]]:
+    """Resource, name, pattern, host and operation of everything that a User's ACLs allow."""
+    return {
+        (acl["resource"], acl.get("name"), acl.get("pattern", PatternType.LITERAL.value), acl.get("host", ANY), each)
+        for acl in spec_of(body).get("acls") or ()
+        if acl.get("permission") != Permission.DENY.value
+        for each in acl["operations"]
+    }
 
 
 def _acls(body: Mapping[str, Any]) -> list[tuple[tuple[str, str | None, str], list[str]]]:

@@ -5,6 +5,8 @@ from typing import Any
 
 import pytest
 
+from sluice.api.base import PAUSED_ANNOTATION
+from sluice.api.keys import REVOKE_ANNOTATION
 from sluice.api.objects import Cluster, parse
 from sluice.plan.admission.rules import ClusterView, find_warnings, list_refusals
 from sluice.plan.admission.spec_mistakes import SpecMistakes, find_spec_mistakes
@@ -163,6 +165,42 @@ def test_a_duration_whose_point_may_separate_thousands_is_refused_unless_it_was_
     (refusal,) = list_refusals(body, None, ClusterView())
     assert advice in refusal
     assert find_spec_mistakes(body, body, None) == SpecMistakes([], [refusal])
+
+
+AMBIGUOUS_TOPIC = make_body("Topic", replicas=1, deletionPolicy="Delete", deletionWindow="1.000h")
+LOOPING_GROUP = make_body("ConsumerGroup", topics=["a"], deadLetters={"topic": "a"})
+
+
+@pytest.mark.parametrize(
+    ("stored", "edit"), [(AMBIGUOUS_TOPIC, {"partitions": 6}), (LOOPING_GROUP, {"topics": ["a", "b"]})]
+)
+def test_a_stored_mistake_has_to_be_fixed_with_the_next_edit(stored: dict[str, Any], edit: dict[str, Any]) -> None:
+    edited = stored | {"spec": stored["spec"] | edit}
+    assert list_refusals(edited, stored, ClusterView())
+
+
+@pytest.mark.parametrize("stored", [AMBIGUOUS_TOPIC, LOOPING_GROUP, make_user("gateway.example.com")])
+@pytest.mark.parametrize(
+    "metadata",
+    [
+        {"deletionTimestamp": "2026-11-02T00:00:00Z"},
+        {"finalizers": ["example.com/keep"]},
+        {"annotations": {PAUSED_ANNOTATION: "true"}},
+        {"annotations": {REVOKE_ANNOTATION: "leak"}},
+    ],
+)
+def test_a_stored_mistake_blocks_no_change_of_metadata(stored: dict[str, Any], metadata: dict[str, Any]) -> None:
+    changed = stored | {"metadata": stored["metadata"] | metadata}
+    assert not list_refusals(changed, stored, ClusterView())
+
+
+def test_a_stored_ambiguous_duration_blocks_no_failover() -> None:
+    classes, standby = {"classes": [{"name": "a", "keep": "8.760h"}]}, {"archive": {"name": "main"}, "follow": True}
+    stored = make_body("MessagingCluster", nodePools=[POOL], retention=classes, restoreFrom=standby)
+    promote = {"mode": "Failover", "standbyId": "4e57635c7f", "reason": "INC-1"}
+    edited = stored | {"spec": stored["spec"] | {"restoreFrom": standby | {"promote": promote}}}
+    mistakes = find_spec_mistakes(edited, stored, None)
+    assert (len(mistakes.refusals), len(mistakes.warnings)) == (0, 1)
 
 
 @pytest.mark.parametrize("window", ["1.5h", "0.125h", "1.1250h", "1h2m3.456s", "1000.125s"])

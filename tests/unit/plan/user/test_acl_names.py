@@ -1,4 +1,4 @@
-"""ACL names of other tools match nothing in Kafka: new ones are refused with what to write, old ones are warned of."""
+"""ACL names of other tools match nothing in Kafka: they are refused with what to write."""
 
 from typing import Any
 
@@ -52,9 +52,26 @@ def user(*names: str, **metadata: Any) -> dict[str, Any]:
     return {"metadata": metadata, "spec": {"acls": acls}}
 
 
-def test_only_new_acls_are_refused() -> None:
-    refusals, warnings = check_user_acls(user("orders-*", "billing-*", "fine"), user("orders-*"))
-    assert [("billing-*" in refusals[0], len(refusals)), ("orders-*" in warnings[0], len(warnings))] == [(True, 1)] * 2
+def test_a_stored_mistake_has_to_be_fixed_before_a_user_gets_more_access() -> None:
+    (refusal,), _ = check_user_acls(user("orders-*", "fine"), user("orders-*"))
+    assert "orders-*" in refusal
+
+
+def test_a_stored_mistake_keeps_nobody_from_removing_or_denying_access() -> None:
+    before, after = user("orders-*", "fine"), user("orders-*")
+    after["spec"]["acls"].append({"resource": "Topic", "name": "a", "operations": ["All"], "permission": "Deny"})
+    refusals, (warning,) = check_user_acls(after, before)
+    assert not refusals
+    assert "orders-*" in warning
+
+
+def test_a_mistake_in_a_new_deny_acl_is_refused() -> None:
+    after = user("orders-*")
+    after["spec"]["acls"][0]["permission"] = "Deny"
+    assert check_user_acls(after, user())[0]
+
+
+def test_a_mistake_is_refused_in_a_new_user_but_not_in_a_deleted_one() -> None:
     assert check_user_acls(user("orders-*"), None)[0]
     assert check_user_acls(user("orders-*", deletionTimestamp="2026-01-01T00:00:00Z"), None) == ([], [])
 
