@@ -29,7 +29,7 @@ class SupervisorError(Exception):
 
 
 class NoSupervisorError(SupervisorError):
-    """Nothing listens at the supervisor's port, as with the broker image of an earlier release."""
+    """Nothing listens at the supervisor's port, as with a broker image that isn't Sluice's."""
 
 
 class SupervisorUnreachableError(SupervisorError):
@@ -102,17 +102,14 @@ class SupervisorClient:
         return answer
 
 
-def _read_evidence(folder: dict[str, Any]) -> StrayEvidence | None:
-    """None for the image of release 0.4.0, which reports no evidence."""
-    if "lastBatch" not in folder:
-        return None
+def _read_evidence(folder: dict[str, Any]) -> StrayEvidence:
     deleted = folder["topicDeleted"] is True
     if (batch := folder["lastBatch"]) is None:
         return StrayEvidence(None, deleted)
     header = bytes.fromhex(batch["header"])
     if len(header) != HEADER_BYTES:  # a shorter one would match other batches
         raise ValueError("not the header of a batch")
-    newest = folder.get("maxTimestamp")  # the image of release 0.5.0 doesn't report it
+    newest = folder["maxTimestamp"]
     if newest is not None and (type(newest) is not int or newest < 0):
         raise ValueError("not a timestamp")
     return StrayEvidence(StrayBatch(int(batch["lastOffset"]), int(batch["bytes"]), header), deleted, newest)
@@ -125,8 +122,7 @@ def _explain(error: HttpRequestError) -> SupervisorError:
         return SupervisorError(f"the certificate at {port} isn't trusted")
     if error.failure is HttpFailure.PORT_CLOSED:
         return NoSupervisorError(
-            f"nothing is listening on {port}. Broker images from before Sluice 0.4.0 don't have this port. To restart"
-            " the nodes with the current image, run kubectl sluice upgrade roll"
+            f"nothing is listening on {port}. Only Sluice's broker image has this port, so check spec.image"
         )
     if error.failure in (HttpFailure.UNREACHABLE, HttpFailure.CONNECT_TIMEOUT, HttpFailure.TLS):
         return SupervisorUnreachableError(

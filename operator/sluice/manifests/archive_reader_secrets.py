@@ -2,7 +2,7 @@
 
 from base64 import b64encode
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from sluice.api.base import GROUP
 from sluice.api.body import MutableBody
@@ -50,11 +50,6 @@ def mount_grant(job: MutableBody, objects: WorkerObjects) -> None:
 def mount_archive_access(job: MutableBody, objects: WorkerObjects) -> None:
     """Give the workers of a Kubernetes Job the root key and the bucket's credentials."""
     _mount_secret(job, objects.archive_access, _ARCHIVE_FOLDER, [_ARCHIVE_OPTION, _ARCHIVE_FOLDER])
-
-
-def has_archive_access(job: Mapping[str, Any]) -> bool:
-    """Whether the workers of a Kubernetes Job open the archive themselves."""
-    return _ARCHIVE_OPTION in (container_of(job, WORKER_CONTAINER).get("command") or ())
 
 
 def _mount_secret(job: MutableBody, name: str, folder: str, option: list[str]) -> None:

@@ -74,11 +74,6 @@ class WorkerObjects:
         return f"{self.name[:_LONGEST_JOB_NAME].replace('.', '-').rstrip('-')}-{self._uid_part}"
 
     @property
-    def job_names(self) -> tuple[str, ...]:
-        """The possible names of the workers' Job: today's, and the one that an earlier release may have used."""
-        return (self.job,) if self.secret == self.job or "." in self.secret else (self.job, self.secret)
-
-    @property
     def _uid_part(self) -> str:
         return self.uid.replace("-", "")[:8]
 

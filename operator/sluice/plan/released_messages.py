@@ -16,7 +16,6 @@ _LAG_EXCESS: Final = re.compile(
     r"[^;]*?about (?P<lag>[\d,]+) [^;]*?(?:(?P<records>[\d,]+) of them )?in (?P<topic>[^; ]+)-(?P<partition>\d+)"
 )
 _DEAD_LETTERS_EXCESS: Final = re.compile(r"than (?P<limit>[\d,]+) [a-z ]+ \(spec\.deadLetters\.(?P<field>\w+)\)")
-_FULL_DISK: Final = re.compile(r"^disk full: (?P<free>\d+) MiB of (?P<size>\d+) MiB are free\s*$", re.MULTILINE)
 _INVALID_VALUE: Final = re.compile(r"(?P<invalid>the value is invalid: )(?P<detail>[^\r\n]*+)")
 _SHOWN_KEY: Final = re.compile("; key (?:['\"]|None)")
 _AFTER_SHOWN_RECORD: Final = ". It isn't copied"
@@ -66,20 +65,6 @@ def is_released_unchecked_drain(message: str) -> bool:
 def is_released_withdrawal(evidence: Sequence[str]) -> bool:
     """Whether the evidence of a rollback says that the user has removed the change from the spec."""
     return list(evidence) == ["the spec no longer asks for it"]
-
-
-def remove_released_advice(error: str) -> str:
-    """A worker's error without the sentences that apply only to a ReplayJob."""
-    cause, *remedies = error.split(". ")
-    return ". ".join([cause, *(remedy for remedy in remedies if "ReplayJob" not in remedy)])
-
-
-def translate_disk_message(message: str) -> dict[str, int | bool]:
-    """The ``disk-values`` of a supervisor's termination message. Brokers keep their image after an operator upgrade."""
-    if message.partition("\n")[0].strip() == "the disk is tried again":
-        return {"retry": True}
-    full = _FULL_DISK.search(message)
-    return {"freeMiB": int(full["free"]), "sizeMiB": int(full["size"])} if full else {}
 
 
 def replace_unmarked_records(message: str, replacement: str) -> str:

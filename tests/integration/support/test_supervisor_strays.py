@@ -98,6 +98,6 @@ async def test_a_container_that_waits_for_disk_space_lets_the_operator_delete_st
         assert waiting.wait() == 0, "the next container starts Kafka"
 
 
-async def test_a_pod_without_the_supervisor_port_is_reported_as_an_older_release(pod: Pod) -> None:
-    with pytest.raises(NoSupervisorError, match=r"before Sluice 0\.4\.0"):
+async def test_a_pod_without_the_supervisor_port_is_reported_as_another_image(pod: Pod) -> None:
+    with pytest.raises(NoSupervisorError, match="Only Sluice's broker image"):
         await CLIENT.list_stray_folders(f"127.0.0.1:{pod.listener.getsockname()[1]}", pod.settings())

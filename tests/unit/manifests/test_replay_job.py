@@ -144,15 +144,14 @@ def test_whatever_a_replay_is_called_kubernetes_takes_what_it_consists_of() -> N
 
 
 @pytest.mark.parametrize(
-    ("name", "names"),
+    ("name", "job"),
     [
-        ("february", ("february-0a1b2c3d",)),
-        ("a" * 60, ("a" * 51 + "-0a1b2c3d", "a" * 52 + "-0a1b2c3d")),
-        ("orders-2026.02", ("orders-2026-02-0a1b2c3d",)),
+        ("february", "february-0a1b2c3d"),
+        ("a" * 60, "a" * 51 + "-0a1b2c3d"),
+        ("orders-2026.02", "orders-2026-02-0a1b2c3d"),
     ],
 )
-def test_workers_that_an_earlier_release_started_are_found(name: str, names: tuple[str, ...]) -> None:
-    """It took names whose last pod's was a DNS label, too: none with dots."""
+def test_running_workers_keep_the_names_of_their_job_and_secret(name: str, job: str) -> None:
     objects = WorkerObjects(kind="ReplayJob", noun="replay", name=name, namespace="ns", uid="0a1b2c3d-0000", owner={})
-    assert objects.job_names == names
+    assert objects.job == job
     assert objects.secret == f"{name[:52]}-0a1b2c3d", "running workers read that"

@@ -1,4 +1,4 @@
-"""Statuses and termination messages as release 0.4.0 has written them lead to the same decisions as today's."""
+"""Statuses as release 0.4.0 has written them lead to the same decisions as today's."""
 
 import json
 
@@ -64,7 +64,7 @@ def test_an_upgrade_that_the_user_has_withdrawn_has_not_failed(fields, has_faile
 @pytest.mark.parametrize(
     ("summary", "cause"),
     [
-        ({"error": "it is too large. Raise it. Then delete this ReplayJob"}, "it is too large. Raise it"),
+        ({"error": "it is too large"}, None),
         ({"error": "it is too large. Start over", "advice": "Start over"}, "it is too large"),
         ({"error": "it is too large. This ReplayJob is big", "advice": ""}, None),
     ],

@@ -57,9 +57,6 @@ class PlayedImage:
         return [self._describe_stray(one) for one in self._find_broker(host).strays]
 
     def _describe_stray(self, stray):
-        folder = StrayFolder(
-            name=stray.name, topic=stray.topic, partition=stray.index, topic_id=stray.topic_id, size_bytes=stray.size
-        )
         last = None
         if stray.batches:
             batch = stray.batches[-1]
@@ -69,7 +66,14 @@ class PlayedImage:
         times = [batch.max_timestamp for batch in stray.batches]
         if times and min(times) >= 0:
             evidence = replace(evidence, max_timestamp_ms=max(times))
-        return replace(folder, evidence=evidence)
+        return StrayFolder(
+            name=stray.name,
+            topic=stray.topic,
+            partition=stray.index,
+            topic_id=stray.topic_id,
+            size_bytes=stray.size,
+            evidence=evidence,
+        )
 
     async def delete_stray_folders(self, host, _settings, names):
         broker = self._find_broker(host)

@@ -6,7 +6,11 @@ from enum import Enum
 MACHINE_DOWN = {"exitCode": 255, "reason": "Unknown"}
 KILLED_BY_PROBE = {"exitCode": 137, "reason": "Error"}
 CRASHED = {"exitCode": 1, "reason": "Error", "message": "Kafka ended\nfatal: Unrecognized VM option 'NoSuchOption'"}
-DISK_TRIED_AGAIN = {"exitCode": 0, "reason": "Completed", "message": "the disk is tried again"}
+DISK_TRIED_AGAIN = {
+    "exitCode": 0,
+    "reason": "Completed",
+    "message": 'the disk is tried again\ndisk-values: {"retry":true}',
+}
 """These four and `describe_full_disk` are the ways in which a container ends."""
 
 
@@ -27,7 +31,10 @@ def write_time(seconds):
 
 
 def describe_full_disk(size):
-    return {"exitCode": 1, "reason": "Error", "message": f"Kafka ended\ndisk full: 0 MiB of {size >> 20} MiB are free"}
+    mebibytes = size >> 20
+    values = f'disk-values: {{"freeMiB":0,"sizeMiB":{mebibytes}}}'
+    message = f"Kafka ended\ndisk full: 0 MiB of {mebibytes} MiB are free\n{values}"
+    return {"exitCode": 1, "reason": "Error", "message": message}
 
 
 def describe_end(how, started, now):

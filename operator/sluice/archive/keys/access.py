@@ -25,9 +25,6 @@ class ArchiveAccess:
     def to_json(self) -> str:
         """The file for a maintenance Job. It is secret."""
         value = asdict(self) | {"keys": {name: key.hex() for name, key in self.keys.items()}}
-        for name in ("server_side_encryption", "kms_key_id"):
-            if value["bucket"][name] is None:
-                del value["bucket"][name]  # A running worker of 0.4.0 reads this file again, and rejects new fields.
         return json.dumps(value, sort_keys=True)
 
     @classmethod

@@ -415,7 +415,7 @@ async def _run_job(scan: ArchiveScan, task: str, arguments: Mapping[str, Any]) -
         raise _RewriteFailedError(f"the Job failed, and Sluice retries it every hour: {state.error}")
     if state.delay is not None:
         raise WaitingError(Reason.WORKERS_NOT_STARTED, state.delay)
-    if state.result is not None and "lastAmendment" in state.result:  # a Job of release 0.3.0 doesn't report it
+    if state.result is not None:
         await scan.repository.catalog.refresh_amendments()
         if await is_amendment_lost(scan.repository, CommitMark(**state.result["lastAmendment"])):
             await end_maintenance(scan.context, scan.archive, task)  # the next pass starts it again

@@ -96,7 +96,7 @@ async def _find_expired(
     dated = {}
     for folder in folders:
         topic = topics.find_topic(folder)
-        if topic is not None and folder.evidence is not None and folder.evidence.max_timestamp_ms is not None:
+        if topic is not None and folder.evidence.max_timestamp_ms is not None:
             dated[folder] = topic
     configs = (await admin.each_topic_config({topic.name: EXPIRY_KEYS for topic in dated.values()})).found
     live = {topic.name: topic for topic in dated.values() if topic.name in configs}
@@ -120,7 +120,7 @@ def _choose_round(
     size = 0
     for folder in folders:
         topic = topics.find_topic(folder)
-        last = folder.evidence.last_batch if folder.evidence else None
+        last = folder.evidence.last_batch
         if verdicts[folder] is not StrayVerdict.COMPARING or topic is None or last is None:
             continue
         place = TopicPartition(topic.name, folder.partition)

@@ -21,7 +21,6 @@ from sluice.engine.workers.worker_set import WorkerCluster, WorkerPlan, WorkerSe
 from sluice.journal.replay_positions import commit_starts, end_transactions
 from sluice.journal.restore_record import RestoreRecord
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.manifests.archive_reader_secrets import has_archive_access
 from sluice.manifests.workers import with_default_resources
 from sluice.plan.hold.deny_acls import EVERYBODY, topic_deny_acls
 from sluice.plan.kafka_types import TopicPartition
@@ -41,7 +40,7 @@ from sluice.worker.restore.options import RestoreOptions
 LARGEST_ASSIGNMENT: Final = 1_000_000
 """A ConfigMap holds 1 MiB."""
 _EPOCH: Final = 1
-"""Names the ConfigMap with the assignment. Release 0.3.0, whose workers read by grants, has the one before."""
+"""Names the ConfigMap with the assignment, which running workers mount."""
 RESTORE_LIMITS: Final = WorkerLimits(buffer_bytes=32 * 1024 * 1024)
 """A smaller buffer than a replay's, since the source holds records too."""
 
@@ -87,7 +86,7 @@ def build_assignment(
 
 
 def encode_assignment(assignment: Assignment) -> str:
-    """The workers' file. Release 0.3.0 can't read a compressed one, and began no restore that needs that."""
+    """The workers' file, which is compressed only if it wouldn't fit otherwise."""
     text = assignment.to_json()
     return text if len(text) <= LARGEST_ASSIGNMENT else compress_assignment(text)
 
@@ -235,10 +234,9 @@ class RestoreWorkers:
     async def _prepare(self, current: RestorePass, record: RestoreRecord, workers: WorkerSet) -> _PreparedWorkers:
         """Grant the workers their credentials and build their assignment, which are valid until ``renew_at``.
 
-        Existing workers are removed if an earlier release started them, or if their route to Kafka has changed.
+        Existing workers are removed if their route to Kafka has changed.
         """
         await self._jobs.prepare(workers)
-        await self._remove_workers_with_grants(workers)
         present = await self._jobs.read_accesses(workers, _EPOCH)
         routes = await find_routes(self._context, workers, present)
         if present not in (None, routes.accesses):
@@ -266,21 +264,6 @@ class RestoreWorkers:
             granted = await self._credentials.grant(workers, connect, routes)
             await self._jobs.set_pace(workers, Rates().to_json())
         return granted.renew_at
-
-    async def _remove_workers_with_grants(self, workers: WorkerSet) -> None:
-        """Delete what release 0.3.0 has made for a restore that it began. New workers continue at its positions."""
-        kube = self._context.kube
-        objects = workers.objects
-        job = await find_worker_job(kube, objects)
-        if job is not None and not has_archive_access(job):
-            await delete_worker_job(kube, objects)
-            message = (
-                "Sluice stopped the workers of an earlier release. New workers continue after the last restored record"
-            )
-            workers.publish_event(self._context, "Normal", message)
-        if job is None or not has_archive_access(job):
-            await delete_grant(kube, objects)
-            await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(_EPOCH - 1))
 
     async def stop(self, current: RestorePass, plan: RestorePlan, written: Collection[str]) -> None:
         """Take the workers' ACLs, delete them, and end their transactions in the ``written`` topics.

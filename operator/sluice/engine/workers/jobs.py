@@ -46,17 +46,14 @@ _NEW_ROUTE: Final = "the listener, addresses or authentication that the workers 
 
 
 async def find_worker_job(kube: Kube, objects: WorkerObjects) -> Mapping[str, Any] | None:
-    """The workers' Job, under whichever name it runs; None if there is none."""
-    for name in objects.job_names:
-        found: Mapping[str, Any] | None = await kube.get("batch/v1", "Job", objects.namespace, name)
-        if found is not None:
-            return found
-    return None
+    """The workers' Job; None if there is none."""
+    found: Mapping[str, Any] | None = await kube.get("batch/v1", "Job", objects.namespace, objects.job)
+    return found
 
 
 async def delete_worker_job(kube: Kube, objects: WorkerObjects) -> bool:
     """Delete the workers' Job and its pods; False if it wasn't there."""
-    return any([await kube.delete("batch/v1", "Job", objects.namespace, name) for name in objects.job_names])
+    return await kube.delete("batch/v1", "Job", objects.namespace, objects.job)
 
 
 async def delete_grant(kube: Kube, objects: WorkerObjects) -> None:
@@ -196,12 +193,11 @@ class WorkerJobs:
         kube = self._context.kube
         objects = workers.objects
         await delete_worker_job(kube, objects)
-        for name in objects.job_names:
-            pods = await list_worker_pods(kube, objects.namespace, name)
-            if not all(has_ended(pod) or is_lost(pod, self._context.clock()) for pod in pods):
-                raise WaitingError(
-                    Reason.PROGRESSING, f"{_NEW_ROUTE}; waiting for the old workers to stop", retry_after=2.0
-                )
+        pods = await list_worker_pods(kube, objects.namespace, objects.job)
+        if not all(has_ended(pod) or is_lost(pod, self._context.clock()) for pod in pods):
+            raise WaitingError(
+                Reason.PROGRESSING, f"{_NEW_ROUTE}; waiting for the old workers to stop", retry_after=2.0
+            )
         await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(epoch))
         workers.publish_event(
             self._context, "Normal", f"{_NEW_ROUTE}, so new workers continue from the committed positions"
@@ -279,7 +275,7 @@ class WorkerJobs:
                 return False
             await self._create_plan(workers, plan)
         elif known is not None and has_compacted_targets(text) != has_compacted_targets(plan.assignment):
-            # The workers are of an earlier release, or the target's own policy was changed.
+            # The target's own policy was changed.
             await _delete(kube, "batch/v1", "Job", found)
             await _delete(kube, "v1", "ConfigMap", known)
             message = (

@@ -23,7 +23,7 @@ def has_folder_expired(
     ``in_force`` is the topic's config in Kafka, and ``own`` is that config without temporary settings. Both have to
     delete the records: a temporary setting never causes a deletion, and one that pauses retention keeps the folder.
     """
-    newest_ms = folder.evidence.max_timestamp_ms if folder.evidence else None
+    newest_ms = folder.evidence.max_timestamp_ms
     # Kafka gives a topic that is created again a new id. The retention of that topic says nothing about the records of
     # an earlier topic with the same name.
     if newest_ms is None or not folder.topic_id or folder.topic_id != topic.id:

@@ -44,12 +44,15 @@ class StrayEvidence:
     Attributes:
         last_batch: None if the folder is empty or damaged.
         topic_deleted: the broker's copy of the metadata log records the deletion of the folder's topic id.
-        max_timestamp_ms: the greatest timestamp of all segments. None if the supervisor can't tell, or is too old.
+        max_timestamp_ms: the greatest timestamp of all segments. None if the supervisor can't tell.
     """
 
     last_batch: StrayBatch | None
     topic_deleted: bool
     max_timestamp_ms: int | None = None
+
+
+_NO_EVIDENCE: Final = StrayEvidence(None, topic_deleted=False)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,7 +61,6 @@ class StrayFolder:
 
     Attributes:
         topic_id: empty if the folder has none.
-        evidence: None if the broker's image is too old to report it.
     """
 
     name: str
@@ -66,7 +68,7 @@ class StrayFolder:
     partition: int
     topic_id: str
     size_bytes: int
-    evidence: StrayEvidence | None = None
+    evidence: StrayEvidence = _NO_EVIDENCE
 
     @property
     def is_shortened(self) -> bool:
@@ -91,19 +93,13 @@ class StrayVerdict(Enum):
         "record that the topic was deleted"
     )
     UNREADABLE = "are kept because their last segment is damaged, so Sluice can't compare them with their partitions"
-    OLD_IMAGE = (
-        "are kept because the broker's image is too old to report their content (to restart the nodes with the "
-        "current image, run kubectl sluice upgrade roll)"
-    )
     HELD = "are kept until their RetentionHold ends"
     NOT_IN_SYNC = "are kept until all replicas of their partitions are in sync"
     COMPARING = "are being compared with their live partitions"
     UNKNOWN = "are kept until Kafka reports the state of their partitions"
 
 
-WITHOUT_EVIDENCE: Final = frozenset(
-    {StrayVerdict.NOT_CONTINUED, StrayVerdict.NO_PARTITION, StrayVerdict.UNREADABLE, StrayVerdict.OLD_IMAGE}
-)
+WITHOUT_EVIDENCE: Final = frozenset({StrayVerdict.NOT_CONTINUED, StrayVerdict.NO_PARTITION, StrayVerdict.UNREADABLE})
 """The verdicts that waiting doesn't change."""
 
 
@@ -148,8 +144,6 @@ def judge_stray_folder(folder: StrayFolder, topics: StrayTopics, held: HeldNames
         return StrayVerdict.HELD
     if folder.size_bytes == 0:
         return StrayVerdict.DELETE
-    if folder.evidence is None:
-        return StrayVerdict.OLD_IMAGE
     topic = topics.find_topic(folder)
     if topic is None:
         if any(folder.may_be_of(name) for name in topics.unanswered):
@@ -232,7 +226,7 @@ def report_unseen_folders(broker: int, why: str, before: BrokerStrayFolders | No
 def list_stray_warnings(entries: Iterable[BrokerStrayFolders], short_of_room: Collection[int]) -> list[str]:
     """Warnings for the Ready message: on stray folders, and on unseen ones only where a broker may lack their room.
 
-    Nodes can run the image of an earlier release for months, and most of them have no stray folders.
+    Nodes can run an image without a supervisor, and most of them have no stray folders.
     """
     relevant = [entry for entry in entries if entry.folders or entry.broker in short_of_room]
     warnings = [entry.message for entry in relevant[:2]]

@@ -5,7 +5,7 @@ A worker is its container. Its pod may have sidecars, which outlive it and have 
 
 import json
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Final
@@ -14,7 +14,6 @@ from sluice.api.body import spec_of, status_of
 from sluice.api.reasons import Reason
 from sluice.manifests.workers import FAULTLESS_EXIT_CODES, OUTAGE_EXIT_CODES, WORKER_CONTAINER
 from sluice.plan.pod_start_problems import container_status, has_ended
-from sluice.plan.released_messages import remove_released_advice
 from sluice.plan.text import format_count
 from sluice.plan.times import format_time
 
@@ -29,6 +28,8 @@ _STEADY: Final = timedelta(minutes=15)
 _LONGEST_BACK_OFF: Final = timedelta(minutes=11)
 """Time after a pod's failure within which Kubernetes creates the next one."""
 _INDEX: Final = "batch.kubernetes.io/job-completion-index"
+_HARMLESS_EXIT_CODES: Final = frozenset({0, *FAULTLESS_EXIT_CODES, *OUTAGE_EXIT_CODES})
+"""The exit codes that a Kubernetes Job doesn't count as failures."""
 _REASONS: Final = {
     "POSITION_LOST": Reason.POSITION_LOST,
     "RANGE_LOST": Reason.RANGE_LOST,
@@ -187,7 +188,7 @@ def all_gave_up(pods: Sequence[Pod], now: datetime) -> bool:
     codes = {ended.exit_code for ended in newest.values()}
     return (
         not codes.isdisjoint(OUTAGE_EXIT_CODES)
-        and codes <= {0, *FAULTLESS_EXIT_CODES, *OUTAGE_EXIT_CODES}
+        and codes <= _HARMLESS_EXIT_CODES
         and all(end.at is not None and end.at + _PATIENCE < now for end in worker_exits(pods))
     )
 
@@ -228,31 +229,22 @@ def worker_state(job: Mapping[str, Any] | None, pods: Sequence[Mapping[str, Any]
     if failed is None:
         return JobState(exist=True, suspended=bool(spec_of(job).get("suspend")))
     # Prefer the worker's own termination message. Without one, use the Job's condition and the pods' states.
-    last = _last_failure(pods, _ignored_codes(job))
+    last = _last_failure(pods)
     if last is None:
         cause = failed.get("message") or failed.get("reason") or "the Job reports no reason"
-        cause += _explain_failure(pods, _ignored_codes(job))
+        cause += _explain_failure(pods)
         return JobState(True, (Reason.WORKER_FAILED, f"the workers failed: {cause}"))
     return last
 
 
-def _ignored_codes(job: Mapping[str, Any]) -> Collection[int]:
-    """Exit codes that a Kubernetes Job doesn't count as failures. Those of earlier releases counted outages."""
-    rules = (spec_of(job).get("podFailurePolicy") or {}).get("rules") or ()
-    ignored = [
-        code for rule in rules if rule["action"] == "Ignore" for code in rule.get("onExitCodes", {}).get("values", ())
-    ]
-    return ignored or FAULTLESS_EXIT_CODES
-
-
-def _explain_failure(pods: Sequence[Mapping[str, Any]], harmless: Collection[int]) -> str:
+def _explain_failure(pods: Sequence[Mapping[str, Any]]) -> str:
     """A further sentence if a worker was evicted or ran out of memory, or if only other containers have failed."""
     if eviction := describe_eviction(pods):
         return f". {eviction}"
     workers = [worker_state_in(pod, "terminated") or {} for pod in pods]
     if any(ended.get("reason") == "OOMKilled" for ended in workers):
         return ". A worker ran out of memory (OOMKilled): increase spec.template.resources.limits.memory"
-    if any(ended.get("exitCode", 0) not in (0, *harmless) for ended in workers):
+    if any(ended.get("exitCode", 0) not in _HARMLESS_EXIT_CODES for ended in workers):
         return ""
     for pod, worker in zip(pods, workers, strict=True):
         if not worker.get("exitCode") and (sentence := _describe_failed_injection(pod)):
@@ -274,12 +266,12 @@ def _describe_failed_injection(pod: Mapping[str, Any]) -> str | None:
     return None
 
 
-def _last_failure(pods: Sequence[Mapping[str, Any]], harmless: Collection[int]) -> JobState | None:
-    """The state by the termination message of the pod that failed last; ``harmless`` exit codes are no failures."""
+def _last_failure(pods: Sequence[Mapping[str, Any]]) -> JobState | None:
+    """The state by the termination message of the pod that failed last."""
     terminations: list[tuple[str, str]] = []
     for pod in pods:
         ended = worker_state_in(pod, "terminated") or {}
-        if ended.get("exitCode", 0) not in (0, *harmless) and ended.get("message"):
+        if ended.get("exitCode", 0) not in _HARMLESS_EXIT_CODES and ended.get("message"):
             terminations.append((ended.get("finishedAt") or "", ended["message"]))
     for _, message in sorted(terminations, reverse=True):
         try:
@@ -288,6 +280,6 @@ def _last_failure(pods: Sequence[Mapping[str, Any]], harmless: Collection[int]) 
             error = str(payload["error"])
         except ValueError, KeyError, TypeError:
             continue
-        cause = error.removesuffix(f". {payload['advice']}") if "advice" in payload else remove_released_advice(error)
+        cause = error.removesuffix(f". {payload['advice']}") if "advice" in payload else error
         return JobState(True, (reason, error), cause=None if cause == error else cause)
     return None

@@ -57,7 +57,8 @@ def has_no_job(world):
 
 
 def report_result(world, **result):
-    end_pod(world, *list_rewrite_jobs(world), 0, {"result": {"again": False, **result}})
+    usual = {"again": False, "lastAmendment": {"number": 0, "hash": ""}}
+    end_pod(world, *list_rewrite_jobs(world), 0, {"result": usual | result})
 
 
 def fail_job(world):

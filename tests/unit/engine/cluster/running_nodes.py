@@ -27,7 +27,11 @@ FINALIZERS = ["example.com/wait"]
 MISSING_FILES = frozenset({PodDependency("ConfigMap", "config")})
 """A value for ``objects.absent`` with which no node would start again."""
 
-_ENDED = {"exitCode": 1, "finishedAt": "2026-01-01T00:00:00Z", "message": "disk full: 0 MiB of 1024 MiB are free"}
+_ENDED = {
+    "exitCode": 1,
+    "finishedAt": "2026-01-01T00:00:00Z",
+    "message": 'disk full: 0 MiB of 1024 MiB are free\ndisk-values: {"freeMiB":0,"sizeMiB":1024}',
+}
 _DISK_FULL = {"lastState": {"terminated": _ENDED}}
 _CONTAINERS = {
     "ready": {},

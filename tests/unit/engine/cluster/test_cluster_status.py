@@ -17,7 +17,7 @@ from sluice.plan.problem import Problem
 from tests.unit.engine.cluster.clusters import DEMO
 from tests.unit.engine.cluster.zoned_nodes import apply_pools, make_pool, schedule_pod
 
-FULL = "disk full: 24 MiB of 1024 MiB are free"
+FULL = 'disk full: 24 MiB of 1024 MiB are free\ndisk-values: {"freeMiB":24,"sizeMiB":1024}'
 ATTRIBUTES = Problem(Reason.VOLUME_ATTRIBUTES_NOT_APPLIED, "volume a: the storage driver rejected the class")
 
 
@@ -53,7 +53,7 @@ async def test_a_broker_that_waits_on_a_full_disk_is_not_reported_with_enough_sp
 
 @pytest.mark.parametrize(("mebibytes", "shared"), [(1024, None), (500_000, True)])
 async def test_a_broker_that_waits_on_a_full_disk_reports_whether_it_shares_that_disk(world, mebibytes, shared):
-    report = await stop_broker(world, f"disk full: 24 MiB of {mebibytes} MiB are free")
+    report = await stop_broker(world, FULL.replace("1024", str(mebibytes)))
     (disk,) = build_status(world, report).storage
     assert disk.shared is shared
 

@@ -10,6 +10,7 @@ from harness.simulation.kafka.errors import CODES
 from sluice.kafka.supervisors import SupervisorClient, SupervisorError
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.replicas.expired_stray_folders import has_folder_expired
+from sluice.plan.replicas.stray_folders import StrayEvidence
 from tests.unit.engine.cluster.stray_world import (
     make_stray_world,
     put_hold,
@@ -114,8 +115,8 @@ async def list_with_answer(monkeypatch, **fields):
     return await SupervisorClient().list_stray_folders("host", None)
 
 
-async def test_the_supervisor_of_an_earlier_release_reports_no_time(monkeypatch):
-    [folder] = await list_with_answer(monkeypatch)
+async def test_a_supervisor_that_cannot_tell_reports_no_time(monkeypatch):
+    [folder] = await list_with_answer(monkeypatch, maxTimestamp=None)
     assert folder.evidence.max_timestamp_ms is None
 
 
@@ -132,7 +133,7 @@ async def test_a_time_that_is_no_timestamp_is_an_error(monkeypatch, value):
         ({}, "id", None, False),
         ({}, "another", "delete", False),
         ({"topic_id": ""}, "", "delete", False),
-        ({"evidence": None}, "id", "delete", False),
+        ({"evidence": StrayEvidence(None, topic_deleted=False)}, "id", "delete", False),
     ],
 )
 def test_a_folder_expires_only_with_a_known_time_policy_and_topic_id(world, changes, topic_id, policy, is_expired):

@@ -42,7 +42,7 @@ FIRST, SECOND, THIRD = (f"orders-{partition}.{'a' * 32}-stray" for partition in 
 
 @pytest.fixture
 def world():
-    """Broker 2 has three stray folders. It reports no evidence about them, like the image of release 0.4.0."""
+    """Broker 2 has three stray folders, and no evidence that they can be deleted."""
     world = World()
     world.merge(CLUSTER, {"spec": {"external": None, "nodePools": [POOL | {"replicas": 3}]}})
     world.start_nodes()

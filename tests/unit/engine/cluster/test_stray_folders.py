@@ -180,13 +180,6 @@ async def test_the_folders_of_an_absent_topic_are_kept_until_its_deletion_is_on_
     assert world.disks.folders == []
 
 
-async def test_the_folders_of_an_image_that_reports_no_evidence_are_kept(world):
-    world.disks.folders = [replace(folder, evidence=None) for folder in world.disks.folders]
-    [entry] = (await reconcile(world, returns=True)).entries
-    assert (len(world.disks.folders), has_replicas_back(world)) == (2, True)
-    assert "kubectl sluice upgrade roll" in entry.message
-
-
 async def test_a_broker_that_waits_for_room_gets_its_stray_folders_deleted(world):
     world.kafka.stop_broker(2)
     await reconcile(world)

@@ -70,8 +70,8 @@ async def test_the_result_of_an_earlier_comparison_remains_while_a_replica_lags(
 
 async def test_folders_that_cannot_be_compared_do_not_delay_the_others(world):
     first, second = world.disks.folders
-    folders = [replace(first, evidence=None), with_evidence(first, last_batch=None), second]
-    assert await judge(world, folders) == [StrayVerdict.OLD_IMAGE, StrayVerdict.UNREADABLE, DELETE]
+    folders = [with_evidence(first, last_batch=None), second]
+    assert await judge(world, folders) == [StrayVerdict.UNREADABLE, DELETE]
 
 
 async def test_one_check_compares_eight_folders_of_a_partition_in_their_order(world):

@@ -81,23 +81,13 @@ async def test_removed_workers_leave_no_access_and_no_files(world):
     assert list_names(world) == {world.objects.plan(epoch_of_digest(DIGEST))}
 
 
-@pytest.mark.parametrize("job", ["current", "missing", "of an earlier release"])
 @story
-async def test_a_new_operator_removes_only_the_workers_and_files_of_an_earlier_release(world, job):
+async def test_a_new_operator_keeps_the_running_workers_and_their_assignment(world):
     await make_commits(world, 1, orders=1)
     await begin_restore(world)
     objects, [key] = RESTORE_WORKERS.objects(world.resource(CLUSTER)), world.find_keys("Job")
     body, plan = world.get(key), world.kubernetes.get("ConfigMap", "kafka", objects.plan(1))
-    if job == "missing":
-        world.delete(key)
-    elif job == "of an earlier release":
-        body["spec"]["template"]["spec"]["containers"][0]["command"][-2:] = "--grant", "/grant/grant"
-        world.kubernetes.put(body)
-    world.put_secret("kafka", objects.grant, {})
-    put_config_map(world, objects.plan(0), "kafka")
     await restart_operator(world)
     await advance(world, 1, workers=False)
-    is_current = job == "current"
-    assert (world.get(key)["metadata"]["uid"] == body["metadata"]["uid"]) == is_current
-    assert [name in list_names(world) for name in (objects.grant, objects.plan(0))] == [is_current] * 2
+    assert world.get(key)["metadata"]["uid"] == body["metadata"]["uid"]
     assert world.kubernetes.get("ConfigMap", "kafka", objects.plan(1)) == plan

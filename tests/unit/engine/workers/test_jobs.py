@@ -11,21 +11,18 @@ from sluice.engine.workers.worker_set import WorkerPlan
 from sluice.kube.errors import ConflictError
 from tests.unit.engine.workers.topic_workers import make_workers, put_config_map, put_job
 
-LONG_NAME = "orders-" * 9 + "long"
-"""Earlier releases gave the Job of such an owner another name."""
-
 
 @pytest.fixture
 def world() -> World:
     return World()
 
 
-@pytest.mark.parametrize("present", [[], [0], [1], [0, 1]])
-async def test_a_job_is_deleted_under_its_present_and_its_earlier_name(world, present):
-    objects = make_workers(world, LONG_NAME).objects
-    for number in present:
-        put_job(world, objects.job_names[number])
-    assert (await delete_worker_job(world.context.kube, objects), world.find_keys("Job")) == (bool(present), [])
+@pytest.mark.parametrize("exists", [False, True])
+async def test_the_deletion_of_a_job_reports_whether_it_existed(world, exists):
+    objects = make_workers(world).objects
+    if exists:
+        put_job(world, objects.job)
+    assert (await delete_worker_job(world.context.kube, objects), world.find_keys("Job")) == (exists, [])
 
 
 @pytest.mark.parametrize(("has_started", "exists"), [(False, True), (False, False), (True, True)])
@@ -46,13 +43,12 @@ async def test_a_job_that_replaces_a_foreign_one_at_the_last_moment_stays(world)
     assert world.exists(key)
 
 
-@pytest.mark.parametrize("name", [0, 1], ids=["present name", "earlier name"])
 @pytest.mark.parametrize("end", ["ended", "lost"])
-async def test_the_plan_of_an_old_route_is_deleted_only_after_its_last_pod(world, name, end):
-    workers = make_workers(world, LONG_NAME)
+async def test_the_plan_of_an_old_route_is_deleted_only_after_its_last_pod(world, end):
+    workers = make_workers(world)
     objects, jobs = workers.objects, WorkerJobs(world.context)
     job, plan, other = put_job(world, objects.job), *(put_config_map(world, objects.plan(epoch)) for epoch in (2, 3))
-    labels = {"batch.kubernetes.io/job-name": objects.job_names[name]}
+    labels = {"batch.kubernetes.io/job-name": objects.job}
     for pod, phase in (("done", "Succeeded"), ("last", "Running")):
         metadata = {"namespace": "ns", "name": pod, "labels": labels, "finalizers": ["example.com/keep"]}
         world.kubernetes.put({"kind": "Pod", "metadata": metadata, "status": {"phase": phase}})

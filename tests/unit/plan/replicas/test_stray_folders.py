@@ -83,12 +83,9 @@ def test_a_recorded_deletion_counts_unless_restored_controllers_may_have_the_top
 
 
 def test_a_folder_of_unknown_content_is_kept_unless_it_is_empty():
-    of_old_image = replace(FOLDER, evidence=None)
-    for topics in (described(), StrayTopics({})):
-        assert judge_stray_folder(of_old_image, topics, NO_HOLD) is StrayVerdict.OLD_IMAGE
-        assert judge_stray_folder(replace(of_old_image, size_bytes=0), topics, NO_HOLD) is StrayVerdict.DELETE
     damaged = replace(FOLDER, evidence=StrayEvidence(None, topic_deleted=False))
     assert judge_stray_folder(damaged, described(), NO_HOLD) is StrayVerdict.UNREADABLE
+    assert judge_stray_folder(replace(damaged, size_bytes=0), described(), NO_HOLD) is StrayVerdict.DELETE
 
 
 @pytest.mark.parametrize("held", [HeldNames(names={"orders"}), HeldNames(ids={"id"})])

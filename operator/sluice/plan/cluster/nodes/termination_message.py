@@ -13,7 +13,6 @@ from enum import StrEnum
 from typing import Any, Final
 
 from sluice.plan.cluster.nodes.kafka_container_status import is_serving, kafka_status
-from sluice.plan.released_messages import translate_disk_message
 
 _DISK: Final = re.compile(r"^disk (\w+): (.+?)\s*$", re.MULTILINE)
 _DISK_VALUES: Final = re.compile(r"^disk-values: (\{.*\})\s*$", re.MULTILINE)
@@ -137,10 +136,10 @@ def _read(message: str) -> TerminationMessage:
 
 
 def _read_disk_values(message: str) -> Mapping[str, object]:
-    """The values in the ``disk-values`` line, or in the sentences of a supervisor that writes no such line."""
+    """The values in the ``disk-values`` line, if there is one."""
     line = _DISK_VALUES.search(message)
     if line is None:
-        return translate_disk_message(message)
+        return {}
     try:
         return dict(json.loads(line[1]))
     except ValueError, RecursionError:

@@ -105,7 +105,7 @@ def test_a_disk_that_was_full_for_hours_and_has_grown_is_not_held_against_the_up
     canary.ends("fenced\ndisk full: 0 MiB of 1024 MiB are free")
     assert canary.held_against(soon, **BACK_OFF) == []
     assert canary.held_against(timedelta(hours=5), running={}) == []
-    canary.ends("the disk is tried again", "Completed")
+    canary.ends('the disk is tried again\ndisk-values: {"retry":true}', "Completed")
     for _ in range(20):
         assert canary.held_against(soon, **BACK_OFF) == []
     assert canary.held_against(timedelta(minutes=5), running={}) == [], "it recovers its log"

@@ -101,7 +101,10 @@ def test_a_container_that_waits_for_its_disk_is_stuck_and_the_message_says_what_
 
 def test_a_container_that_ended_since_there_is_room_again_is_not_taken_for_a_crash() -> None:
     container = crashed(ran=timedelta(seconds=20), ago=timedelta(seconds=5))
-    container["lastState"]["terminated"] |= {"exitCode": 0, "message": "the disk is tried again"}
+    container["lastState"]["terminated"] |= {
+        "exitCode": 0,
+        "message": 'the disk is tried again\ndisk-values: {"retry":true}',
+    }
     assert health_of(pod(container=container)) == (NodeHealth.STARTING, "it is starting")
 
 

@@ -84,24 +84,13 @@ def test_a_container_that_never_ended_has_said_nothing() -> None:
     assert termination_message({"state": {"running": {}}}).text == ""
 
 
-@pytest.mark.parametrize(
-    "message",
-    [
-        f'{FENCED}\ndisk full: hardly any space is left\ndisk-values: {{"freeMiB":12,"sizeMiB":1024}}   \n',
-        f"{FENCED}\ndisk full: 12 MiB of 1024 MiB are free   \n",
-    ],
-    ids=["reworded", "release 0.4.0"],
-)
-def test_a_full_disk_is_measured_whatever_the_supervisor_calls_it(message: str) -> None:
+def test_a_full_disk_is_measured_whatever_the_supervisor_calls_it() -> None:
+    message = f'{FENCED}\ndisk full: hardly any space is left\ndisk-values: {{"freeMiB":12,"sizeMiB":1024}}   \n'
     assert termination_message(ended(message)).full_disk == FullDisk(size=2**30, free=12 * 2**20)
 
 
-@pytest.mark.parametrize(
-    "message",
-    ['the disk works again\ndisk-values: {"retry":true}\n', "the disk is tried again\n"],
-    ids=["reworded", "release 0.4.0"],
-)
-def test_a_container_that_has_waited_for_its_disk_is_recognized_whatever_it_says(message: str) -> None:
+def test_a_container_that_has_waited_for_its_disk_is_recognized_whatever_it_says() -> None:
+    message = 'the disk works again\ndisk-values: {"retry":true}\n'
     assert termination_message(ended(message)).retries_disk
 
 

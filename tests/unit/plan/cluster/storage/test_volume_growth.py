@@ -43,7 +43,7 @@ def measure(used, *, size=500, per_hour=0.0, minutes=360, copying=lambda _: Fals
 
 
 def full_pod(gib, *, ready=False, minutes_old=1000):
-    ended = {"terminated": {"message": f"disk full: 0 MiB of {gib * 1024} MiB are free"}}
+    ended = {"terminated": {"message": f'disk full: no space\ndisk-values: {{"freeMiB":0,"sizeMiB":{gib * 1024}}}'}}
     status = {"containerStatuses": [{"name": "kafka", "ready": ready, "lastState": ended}]}
     status["conditions"] = [{"type": "Ready", "status": str(ready)}]
     return {"metadata": {"creationTimestamp": ago(minutes_old)}, "status": status}
