@@ -8,7 +8,6 @@ from datetime import UTC, datetime
 
 import pytest
 
-from harness.scenarios.releases import FOURTH
 from harness.simulated_engine.world import ADDRESS, CLUSTER
 from harness.simulation.archive_builder import read_archived
 from harness.simulation.kafka.groups import Commit
@@ -28,7 +27,6 @@ from sluice.plan.standby.offset_map import MappedPartition, OffsetMapPage, parse
 from sluice.plan.standby.record import PartitionFill
 from sluice.worker.assignment import Assignment, Slice
 from sluice.worker.restore.options import RestoreOptions
-from tests.support.released_code import run_in_release
 from tests.support.restore_points import take_point
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
@@ -45,6 +43,8 @@ from tests.unit.releases.samples import SAMPLES, fill_bucket
 ORDERS = SAMPLES["topic_ids"]["orders"]
 CUSTOMERS = SAMPLES["topic_ids"]["customers"]
 STANDBY_ORDERS = "dT9OpIx3TqarIIPmzhZNug"
+STANDBY_ID = "738a84262b"
+"""The id that release 0.4.0 derives from the standby's record."""
 POINT_MS = 1_772_443_037_400
 FIRST = TopicPartition("orders", 0)
 SECOND = TopicPartition("orders", 1)
@@ -167,19 +167,9 @@ async def test_a_standbys_record_has_its_topics_and_their_fills(world):
 
 @story
 async def test_a_standby_keeps_its_id(world):
-    def read_id(stored):
-        import base64
-        import zlib
-
-        from pydantic import TypeAdapter
-
-        from sluice.plan.standby.record import StandbyRecord
-
-        return TypeAdapter(StandbyRecord).validate_json(zlib.decompress(base64.b64decode(stored))).id
-
     records = StandbyRecords(await load_record_topic(world, [SAMPLES["standby_record"]]), lambda: None)
     await records.write(await records.read())
-    assert (await records.read()).id == run_in_release(read_id, SAMPLES["standby_record"][2], commit=FOURTH)
+    assert (await records.read()).id == STANDBY_ID
 
 
 @pytest.mark.parametrize(("page", "partition", "translations"), [(0, 0, {5: 0, 7: 2, 11: 5, 15: 6}), (1, 2, {1: 1})])
