@@ -84,3 +84,49 @@ def test_a_snapshot_that_kafka_refuses_is_reported_in_an_event():
         simulation.positions.declare(name="invoices", start="Latest", every="1h")
         simulation.positions.take_right(topic="sluice-group-snapshots")
         simulation.faults.skip(time="2h")
+
+
+def test_until_consumed_by_keeps_young_records_without_a_timestamp():
+    with story("positions", 1) as simulation:
+        simulation.consumed_records.write_for_group(name="invoices", ages=("undated", "now"), fate="consumed", then=0)
+
+
+def test_a_start_at_a_time_whose_records_are_deleted_is_reported():
+    with story("starts", 2) as simulation:
+        simulation.records.write(kind="backfill", first=2, end=None)
+        simulation.records.delete_beginning(place=("events", 1), left=0)
+        simulation.rewinds.rewind_and_start_late(place=("visits", 0))
+        simulation.groups.rewind_to_snapshot(by="time", gap=("30m", "10m"), expiry=(False, None))
+        simulation.records.kill_operator_after(writes=7)
+        simulation.rewinds.rewind_and_start_late(place=("events", 0), then=0)
+        simulation.records.write(kind="live among a backfill", first=1, end=None)
+        simulation.rewinds.rewind(
+            to="10m", scope="all", commits="not everywhere", only_back=False, how="manifest", then=0.01
+        )
+        simulation.rewinds.rewind(to="-2", scope="all", commits="not everywhere", only_back=False, how="manifest")
+        simulation.records.write(kind="backfill", first=3, end="commit")
+        simulation.records.write(kind="partly undated", first=0, end="commit")
+        simulation.records.write(kind="backfill", first=2, end="abort")
+        simulation.records.pass_time(time="3h", then=0.01)
+        simulation.records.write(kind="partly undated", first=0, end=None)
+        simulation.cluster.restrict_as_a_service()
+        simulation.rewinds.rewind(
+            to="Earliest", scope="some partitions", commits="not everywhere", only_back=True, how="manifest"
+        )
+        simulation.groups.start(start="10d", topics=("events",), has_id=True)
+
+
+def test_a_start_at_a_time_skips_no_live_records_among_backfilled_ones():
+    with story("starts", 4) as simulation:
+        simulation.rewinds.rewind(
+            to="10m", scope="some partitions", commits="not everywhere", only_back=True, how="with members"
+        )
+        simulation.records.write(kind="live among a backfill", first=1, end="commit")
+        simulation.rewinds.rewind(
+            to="10m", scope="one topic", commits="everywhere at the end", only_back=False, how="manifest"
+        )
+
+
+def test_no_producer_is_slowed_for_the_lag_that_a_replay_causes():
+    with story("pace", 4) as simulation:
+        simulation.backpressure.backfill(way="Copy", follows_advice=False)

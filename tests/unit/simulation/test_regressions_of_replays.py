@@ -56,3 +56,90 @@ def test_a_copy_whose_source_is_created_again_copies_everything_or_reports_what_
         simulation.copies.create_source_again()
         simulation.copies.apply_earlier_spec(back=2)
         simulation.copies.follow_advice()
+
+
+def test_sluice_does_not_make_a_group_repeat_an_at_most_once_topic():
+    with story("policies", 1) as simulation:
+        simulation.lost.lose(
+            delivery="AtMostOnce", start="Time", protection="snapshots", loss="expiry", is_kept=False, death=2, then=35
+        )
+
+
+def test_a_redrive_to_another_topic_puts_each_key_into_its_partition():
+    with story("letters", 3) as simulation:
+        simulation.routes.move_and_send_on(partitions=7, partitioner="CRC32", dies_after=7, then=0.01)
+
+
+def test_a_topic_keeps_its_policy_in_its_deletion_window():
+    with story("policies", 8) as simulation:
+        simulation.guarded.copy(
+            mode="Redrive",
+            policy="the topic asks for two",
+            residency="anywhere",
+            target="eu",
+            abroad="anywhere",
+            delivery="ExactlyOnce",
+            confirmation=True,
+            of_sibling=False,
+            fate="is deleted",
+            early=False,
+            glass=False,
+            death=None,
+        )
+
+
+def test_dead_letters_that_a_filtered_redrive_has_sent_are_no_longer_counted():
+    with story("triage", 1) as simulation:
+        simulation.redrives.send_some(
+            group="shop-billing", select="shop.BadCard", span="waiting before a time", trouble="worker dies at write 3"
+        )
+
+
+def test_dead_letters_that_a_filtered_redrive_has_sent_are_not_sent_again():
+    with story("triage", 1) as simulation:
+        simulation.redrives.send_some(
+            group="shop-mailing", select="two causes", span="waiting", trouble="worker dies at write 3"
+        )
+
+
+def test_dead_letters_that_were_given_up_are_not_sent_after_a_recovery():
+    with story("triage", 6) as simulation:
+        simulation.backlog.read_reasons()
+        simulation.backlog.restart_operator()
+        simulation.backlog.fail(count=1)
+        simulation.dismissals.give_up(group="shop-billing", which="all", trouble=None)
+        simulation.redrives.send_all(group="shop-billing")
+        simulation.redrives.send_some(group="shop-billing", select="two causes", span="waiting", trouble=None, then=35)
+        simulation.recoveries.note_time()
+        simulation.recoveries.recover(way="failover", delay=4)
+        simulation.redrives.send_all(group="shop-billing", then=0)
+
+
+def test_a_dismissal_does_not_count_dead_letters_that_were_sent():
+    with story("triage", 8) as simulation:
+        simulation.redrives.send_some(
+            group="shop-refunding", select="all", span="waiting in partition 1", trouble="operator dies at write 15"
+        )
+        simulation.redrives.send_some(
+            group="shop-billing",
+            select="shop.BadCard",
+            span="waiting before a time",
+            trouble="deleted while the operator dies",
+        )
+        simulation.backlog.read_reasons()
+        simulation.dismissals.give_up(group="shop-billing", which="all", trouble=None)
+
+
+def test_dead_letters_are_not_sent_again_after_a_switchover():
+    with story("triage", 9) as simulation:
+        simulation.redrives.send_some(
+            group="shop-billing", select="one key", span="from an offset", trouble=None, then=0.01
+        )
+        simulation.dismissals.give_up(group="shop-billing", which="the first two", trouble=None, then=0)
+        simulation.backlog.fail(count=9, then=0)
+        simulation.redrives.send_all(group="shop-billing", then=0.03)
+        simulation.backlog.fail(count=9, then=35)
+        simulation.redrives.send_some(group="shop-billing", select="one key", span="waiting", trouble=None)
+        simulation.recoveries.recover(way="switchover", delay=12, then=35)
+        simulation.backlog.fail(count=1)
+        simulation.redrives.send_all(group="shop-billing")

@@ -56,3 +56,17 @@ def test_a_hold_that_is_in_effect_raises_no_alarm_while_kafka_refuses_to_describ
 def test_an_erasure_in_a_deleted_topic_is_not_stuck_on_a_request_that_kafka_refuses():
     with story("erasures", 14) as simulation:
         simulation.erasures.erase_and_delete(name="customers", window="3d", key="number 9", limited=True)
+
+
+def test_finished_rewinds_and_minimum_retentions_outlast_a_restore_and_a_new_cluster_name():
+    with story("recoveries", 1) as simulation:
+        simulation.workers.end_pod(how="evict")
+        simulation.finished.rewind(to="the start")
+        simulation.finished.rewind(to="the start")
+        simulation.kept.leave_class(state="waits")
+        simulation.pointers.fail(then=0.01)
+
+
+def test_after_a_restore_a_redrive_of_pointers_sends_only_records_that_have_failed():
+    with story("recoveries", 1) as simulation:
+        simulation.pointers.fail(then=0.01)

@@ -67,3 +67,10 @@ def test_a_revocation_is_carried_out_although_the_user_refers_to_a_missing_liste
         simulation.users.set_keys(policy="on request")
         simulation.users.make_mistake(team="shop", mistake="a listener that doesn't exist")
         simulation.users.revoke(team="shop")
+
+
+def test_a_warning_arrives_before_max_overlap_ends_a_login():
+    with story("access", 8) as simulation:
+        simulation.rotations.overlap(
+            unused="3d", overlap="20d", level="user", client="stays", authentication="TLS", death=8
+        )
