@@ -95,7 +95,6 @@ SIMULATION: Final = Suite(
         "tests/unit/archive/catalog/test_catalog_model.py",
         # This test starts pytest and mypy several times, which can exceed the time limit of the quick tests.
         "tests/unit/bench/mutants/test_small_project.py",
-        "tests/unit/bench/test_histories_of_benchmarks.py",
         "tests/unit/engine/",
         "tests/unit/releases/",
         "tests/unit/simulation/",
@@ -261,7 +260,6 @@ SKIPS: Final = {
     ),
     "in a shallow clone": (
         "tests/unit/bench/test_earlier_release.py",
-        "tests/unit/bench/test_histories_of_benchmarks.py",
         "tests/unit/engine/restore/test_after_early_full_copies.py",
         "tests/unit/releases/",
         "e2e/test_releases.py",

@@ -179,7 +179,7 @@ class LedgerEntry:
     def to_json(self) -> str:
         """Serialize the entry as the value of its record in the ledger topic. Unset fields are left out."""
         plan = self.plan.manifest()
-        beside_plan = {name: plan.pop(name) for name in _BESIDE_PLAN if name in plan}
+        beside_plan: dict[str, Any] = {name: plan.pop(name) for name in _BESIDE_PLAN if name in plan}
         fields: dict[str, Any] = {"state": self.state.value, "uid": self.uid, "plan": plan, **beside_plan}
         fields |= {"maxBatchBytes": self.max_batch_bytes, "at": self.at}
         for name in NUMBERS:

@@ -21,9 +21,10 @@ async def await_upgraded_pods(kube: Kube, namespaces: Sequence[str]) -> None:
 
     Without ``namespaces``, all are watched.
     """
+    watched: Sequence[str | None] = namespaces or (None,)
     while True:
         try:
-            too_old = [text for namespace in namespaces or [None] for text in await _describe_old_pods(kube, namespace)]
+            too_old = [text for namespace in watched for text in await _describe_old_pods(kube, namespace)]
         except KubeError as error:
             _LOG.warning("could not check which release the Kafka nodes and workers run, and will try again: %s", error)
         else:

@@ -46,7 +46,7 @@ async def test_held_folders_cost_no_request(world):
 async def test_only_a_folder_with_a_shortened_name_is_looked_for_among_all_topics(world):
     described = spy_on(await world.admin(), "each_topic")
     assert await judge(world, [leave_shortened_folder(world), *world.disks.folders]) == [DELETE] * 3
-    assert [call.args for call in described.call_args_list] == [(["orders"],), ()]
+    assert [call.args for call in described.call_args_list] == [(("orders",),), ()]
 
 
 async def test_a_recorded_deletion_proves_nothing_while_the_topic_cannot_be_described(world):
