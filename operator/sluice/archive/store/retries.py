@@ -10,10 +10,18 @@ async def retry_request[Result](
 
     With ``spread``, each pause is longer or shorter at random, by up to this share.
     """
-    import tenacity  # late: a replay from Kafka never uses a bucket
+    # Workers make a request for every few chunks. tenacity would add 0.1 ms to each, and would keep the buffers of a
+    # cancelled request until the next garbage collection. So it takes over only after a failure.
+    try:
+        return await request()
+    except error as failure:
+        unreported = [failure]
+
+    import tenacity  # late: most processes never repeat a request
 
     async def attempt() -> Result:
-        """tenacity awaits only coroutine functions, and ``request`` may be a lambda."""
+        if unreported:
+            raise unreported.pop()
         return await request()
 
     waits = [
