@@ -144,7 +144,7 @@ class Operator:
         self.workers.set_reconcilers(self.context, self.reconcilers())
         await self.health.start()
         await await_crds(self.own)
-        await await_upgraded_pods(self.own, self.settings.watch_namespaces)
+        await await_upgraded_pods(self.own, self.elector, self.settings.watch_namespaces)
         await self.certificate.ensure()
         path = str(self.certificate.path)
         self.admission = ReviewServer(memo, port=self.settings.webhook_port, certfile=path, pkeyfile=path)

@@ -13,13 +13,17 @@ from datetime import UTC, datetime
 from enum import Enum
 from typing import Any, Final
 
-from sluice.api.body import spec_of
+from sluice import __version__
+from sluice.api.base import GROUP
+from sluice.api.body import annotations_of, spec_of
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError, ConflictError, KubeError, NotFoundError
 from sluice.plan.times import format_micro_time
 
 _LOG = logging.getLogger(__name__)
 _API_VERSION: Final = "coordination.k8s.io/v1"
+_RELEASE: Final = f"{GROUP}/release"
+"""Annotation of the Lease: the last release that has led, of those that record this."""
 
 
 class LeaseAction(Enum):
@@ -95,6 +99,11 @@ class Elector:
         """Whether the election itself has stopped: no round was finished for three durations."""
         return self._last_round is not None and self._monotonic() - self._last_round > 3 * self._duration
 
+    async def has_release_led(self) -> bool:
+        """Whether a replica of this release has held the Lease before. Raises `KubeError` without an answer."""
+        lease = await self._kube.get(_API_VERSION, "Lease", self._namespace, self._name)
+        return annotations_of(lease).get(_RELEASE) == __version__
+
     async def run(self) -> None:
         """Run rounds of the leader election until cancelled."""
         self._last_round = self._monotonic()
@@ -158,7 +167,7 @@ class Elector:
         try:
             if move is LeaseAction.CREATE:
                 spec |= {"acquireTime": _now(), "leaseTransitions": 0}
-                meta = {"namespace": self._namespace, "name": self._name}
+                meta = {"namespace": self._namespace, "name": self._name, "annotations": {_RELEASE: __version__}}
                 body = {"apiVersion": _API_VERSION, "kind": "Lease", "metadata": meta, "spec": spec}
                 self._note(await self._kube.create(body))
             else:
@@ -188,7 +197,7 @@ class Elector:
             self._version_since = self._monotonic()
 
     async def _write(self, spec: Mapping[str, Any]) -> None:
-        patch = {"metadata": {"resourceVersion": self._version}, "spec": spec}
+        patch = {"metadata": {"resourceVersion": self._version, "annotations": {_RELEASE: __version__}}, "spec": spec}
         self._note(await self._kube.patch(_API_VERSION, "Lease", self._namespace, self._name, patch))
 
 

@@ -12,19 +12,21 @@ from sluice.api.body import Body, labels_of, spec_of, status_of
 from sluice.api.containers import OWN_CONTAINER
 from sluice.manifests import labels
 from sluice.manifests.pods import container_of
+from sluice.manifests.revision import templates_of
 from sluice.manifests.workers import WORKER_CONTAINER
 from sluice.plan.text import name_items
 
 PREVIOUS_RELEASE: Final = "0.6.0"
 OLD_VERSIONS: Final = ("0.1.0", "0.4.0", "0.5.0")
 """The versions in the image tags of the releases before the previous one. The first three were all tagged 0.1.0."""
-_VERSION_IN_TAG: Final = re.compile(r":(\d+\.\d+\.\d+)(?:-[^/]*)?(?:@|$)")
+_VERSION_IN_TAG: Final = re.compile(r":(\d+\.\d+\.\d+)(?:-kafka-[\d.]+)?(?:-amd64|-arm64)?(?:@|$)")
 
 
 def describe_old_nodes(clusters: Iterable[Body], workloads: Iterable[Body]) -> list[str]:
     """One sentence for each MessagingCluster whose nodes are too old. ``workloads`` are StatefulSets and pods.
 
-    A cluster with ``spec.image`` is left out, because that field can specify any image.
+    A cluster with ``spec.image`` is left out, because that field can specify any image. A node also counts as old
+    until its upgrade is complete, because it could still be rolled back to its previous image.
     """
     with_sluices_image = {
         (cluster["metadata"]["namespace"], cluster["metadata"]["name"])
@@ -34,12 +36,12 @@ def describe_old_nodes(clusters: Iterable[Body], workloads: Iterable[Body]) -> l
     old_nodes: defaultdict[tuple[str, str, str], set[str]] = defaultdict(set)
     for body in workloads:
         namespace, marks = body["metadata"]["namespace"], labels_of(body)
-        version = _find_old_version(body, OWN_CONTAINER)
+        version = next(filter(None, (_find_old_version(one, OWN_CONTAINER) for one in templates_of(body))), None)
         if version is not None and (namespace, marks.get(labels.CLUSTER)) in with_sluices_image:
             old_nodes[namespace, marks[labels.CLUSTER], version].add(marks[labels.NODE_ID])
     return [
-        f"{name_items('node', sorted(ids, key=int), 'run')} the image of {version} in MessagingCluster "
-        f"{namespace}/{cluster}, so run kubectl sluice upgrade roll {cluster} -n {namespace}"
+        f"{name_items('node', sorted(ids, key=int))} of MessagingCluster {namespace}/{cluster} can still run the "
+        f"image of {version}, so run kubectl sluice upgrade roll {cluster} -n {namespace}, and let that upgrade finish"
         for (namespace, cluster, version), ids in sorted(old_nodes.items())
     ]
 

@@ -52,6 +52,7 @@ class LeaseServer:
         if patch["metadata"]["resourceVersion"] != str(self.version):
             raise ConflictError(409, "Conflict", "changed")
         self.lease["spec"] |= patch["spec"]
+        self.lease["metadata"] |= patch["metadata"]
         return self._stored()
 
     def _stored(self) -> dict[str, Any]:
@@ -95,6 +96,18 @@ async def test_the_first_one_leads_and_the_second_waits() -> None:
         assert not two.may_act()
         election.now += 3
     assert election.changes == [("one", True)]
+
+
+@pytest.mark.parametrize("metadata", [None, {}, {"annotations": {"sluice.dev/release": "0.0.1"}}])
+async def test_a_release_has_led_only_once_one_of_its_replicas_has_held_the_lease(metadata) -> None:
+    election = Election()
+    if metadata is not None:
+        await election.server.create({"metadata": metadata, "spec": {"holderIdentity": ""}})
+    assert not await election.replica("two").has_release_led()
+
+    await election.replica("one").run_round()
+
+    assert await election.replica("two").has_release_led()
 
 
 async def test_a_silent_leader_stops_itself_before_another_may_begin() -> None:

@@ -8,6 +8,7 @@ from typing import Final
 from sluice.api.base import API_VERSION
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.kube.lease import Elector
 from sluice.kube.namespaces import find_namespace_problem
 from sluice.manifests.labels import MANAGED_BY
 from sluice.plan.old_pods import PREVIOUS_RELEASE, describe_old_nodes, describe_old_workers
@@ -16,7 +17,7 @@ _LOG: Final = logging.getLogger(__name__)
 _PAUSE: Final = 5.0
 
 
-async def await_upgraded_pods(kube: Kube, namespaces: Sequence[str]) -> None:
+async def await_upgraded_pods(kube: Kube, elector: Elector, namespaces: Sequence[str]) -> None:
     """Wait until no node or worker in the watched ``namespaces`` is too old. The old operator keeps working meanwhile.
 
     Without ``namespaces``, all are watched.
@@ -24,6 +25,9 @@ async def await_upgraded_pods(kube: Kube, namespaces: Sequence[str]) -> None:
     watched: Sequence[str | None] = namespaces or (None,)
     while True:
         try:
+            # Once this release has taken over, no older operator is left to replace a pod that comes from a backup.
+            if await elector.has_release_led():
+                return
             too_old = [text for namespace in watched for text in await _describe_old_pods(kube, namespace)]
         except KubeError as error:
             _LOG.warning("could not check which release the Kafka nodes and workers run, and will try again: %s", error)

@@ -1,6 +1,8 @@
 """A new operator waits while Kafka nodes or workers are older than the previous release, and lists them."""
 
 import asyncio
+from datetime import UTC, datetime
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -11,6 +13,7 @@ from sluice.engine.runtime import old_pod_detection
 from sluice.engine.runtime.old_pod_detection import await_upgraded_pods
 from sluice.kube.errors import classify_api_error
 from sluice.manifests.labels import node_labels
+from sluice.manifests.revision import upgraded_revision
 from sluice.manifests.workers import WorkerObjects, worker_job
 from sluice.plan.old_pods import OLD_VERSIONS, PREVIOUS_RELEASE, describe_old_nodes, describe_old_workers
 
@@ -30,7 +33,7 @@ def make_pod(image, node_id=0, sidecar="proxy:9.0.0"):
 
 def make_stateful_set(image, node_id=0):
     pod = make_pod(image, node_id)
-    return pod | {"kind": "StatefulSet", "spec": {"template": {"spec": pod["spec"]}}}
+    return pod | {"kind": "StatefulSet", "spec": {"template": {"metadata": {}, "spec": pod["spec"]}}}
 
 
 def make_job(tag):
@@ -50,8 +53,8 @@ def test_old_nodes_are_listed_once_with_the_command_that_replaces_them():
     sentences = describe_old_nodes([make_cluster()], [*workloads, make_pod(NEW_BROKER, 1)])
 
     assert sentences == [
-        "nodes 2, 10 run the image of 0.5.0 in MessagingCluster shop/demo, "
-        "so run kubectl sluice upgrade roll demo -n shop"
+        "nodes 2, 10 of MessagingCluster shop/demo can still run the image of 0.5.0, "
+        "so run kubectl sluice upgrade roll demo -n shop, and let that upgrade finish"
     ]
 
 
@@ -59,6 +62,10 @@ def test_old_nodes_are_listed_once_with_the_command_that_replaces_them():
     "workloads",
     [
         pytest.param([make_stateful_set(NEW_BROKER), make_pod(OLD_BROKER)], id="not restarted yet"),
+        pytest.param(
+            [upgraded_revision(make_stateful_set(NEW_BROKER), make_stateful_set(OLD_BROKER), datetime.now(UTC))],
+            id="could be rolled back",
+        ),
         pytest.param([make_stateful_set(OLD_BROKER)], id="without a pod"),
         pytest.param([make_pod(f"{OLD_BROKER}@sha256:{'0' * 64}")], id="with a digest"),
     ],
@@ -97,7 +104,7 @@ def test_an_old_job_that_has_finished_is_no_reason_to_wait(end):
     assert describe_old_workers([job]) == []
 
 
-@pytest.mark.parametrize("tag", [PREVIOUS_RELEASE, __version__, "latest", "10.5.0", "0.5.01"])
+@pytest.mark.parametrize("tag", [PREVIOUS_RELEASE, __version__, "latest", "10.5.0", "0.5.01", "0.4.0-acme3"])
 def test_other_workers_are_no_reason_to_wait(tag):
     assert describe_old_workers([make_job(tag)]) == []
 
@@ -118,6 +125,10 @@ class ScriptedKube:
         return None
 
 
+def make_elector(*, has_led=False):
+    return Mock(has_release_led=AsyncMock(return_value=has_led))
+
+
 @pytest.fixture(autouse=True)
 def without_pauses(monkeypatch):
     monkeypatch.setattr(old_pod_detection, "_PAUSE", 0)
@@ -127,7 +138,7 @@ def without_pauses(monkeypatch):
 async def test_a_list_that_fails_is_not_taken_for_an_empty_one(code):
     kube = ScriptedKube(classify_api_error(code, "{}", "LIST jobs"), [make_job("0.5.0")], [])
 
-    await asyncio.wait_for(await_upgraded_pods(kube, ()), 60)
+    await asyncio.wait_for(await_upgraded_pods(kube, make_elector(), ()), 60)
 
     assert kube.results == []
 
@@ -135,6 +146,14 @@ async def test_a_list_that_fails_is_not_taken_for_an_empty_one(code):
 async def test_a_watched_namespace_that_was_deleted_does_not_keep_the_operator_waiting():
     kube = ScriptedKube(classify_api_error(403, "{}", "LIST jobs"), [])
 
-    await asyncio.wait_for(await_upgraded_pods(kube, ("deleted", "shop")), 60)
+    await asyncio.wait_for(await_upgraded_pods(kube, make_elector(), ("deleted", "shop")), 60)
 
     assert kube.results == []
+
+
+async def test_an_old_pod_from_a_backup_does_not_lock_out_the_operator_that_has_taken_over():
+    kube = ScriptedKube([make_job("0.5.0")])
+
+    await asyncio.wait_for(await_upgraded_pods(kube, make_elector(has_led=True), ()), 60)
+
+    assert len(kube.results) == 1
