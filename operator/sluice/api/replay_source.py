@@ -22,7 +22,6 @@ _OVERRIDES: Final = (
     "source.range.overrides can't be used with source.topics: set the fields from, to and partitions in the entries of "
     "source.topics instead"
 )
-# CRDs of release 0.5.0 drop `positions`. What is left then must not be a valid request to give up a whole range.
 _POSITIONS_OR_RANGE: Final = "source.positions can't be combined with source.range: remove one of the two"
 _IS_DEFAULT_RANGE: Final = (
     "has(self.range.from.at) && self.range.from.at == 'Earliest' && has(self.range.to.at) && "

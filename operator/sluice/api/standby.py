@@ -36,7 +36,7 @@ class Promotion(Model):
             "self.mode == 'Switchover' || !has(self.clientsStopped) || !self.clientsStopped",
             "clientsStopped applies only to a switchover: remove it",
         ),
-        # A failover may have a deadline, because the plugin of 0.4.0 keeps that of the switchover that it replaces.
+        # A failover may have a deadline, because a stored one can have that of the switchover that it replaced.
         cel(
             f"!has(self.deadline) || !{is_duration_in_cel('self.deadline')} || {length_in_cel('self.deadline')} >= {SHORTEST_DEADLINE_MS}",
             "deadline is so short that even a healthy switchover may be cancelled: set at least 1m",

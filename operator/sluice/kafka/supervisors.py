@@ -103,13 +103,14 @@ class SupervisorClient:
 
 
 def _read_evidence(folder: dict[str, Any]) -> StrayEvidence:
-    deleted = folder["topicDeleted"] is True
-    if (batch := folder["lastBatch"]) is None:
+    """Read a folder's evidence. An image in ``spec.image`` may leave out any of it."""
+    deleted = folder.get("topicDeleted") is True
+    if (batch := folder.get("lastBatch")) is None:
         return StrayEvidence(None, deleted)
     header = bytes.fromhex(batch["header"])
     if len(header) != HEADER_BYTES:  # a shorter one would match other batches
         raise ValueError("not the header of a batch")
-    newest = folder["maxTimestamp"]
+    newest = folder.get("maxTimestamp")
     if newest is not None and (type(newest) is not int or newest < 0):
         raise ValueError("not a timestamp")
     return StrayEvidence(StrayBatch(int(batch["lastOffset"]), int(batch["bytes"]), header), deleted, newest)

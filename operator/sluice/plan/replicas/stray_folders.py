@@ -92,7 +92,10 @@ class StrayVerdict(Enum):
         "may be the only copy of their records, and are kept because their partitions don't exist and Kafka has no "
         "record that the topic was deleted"
     )
-    UNREADABLE = "are kept because their last segment is damaged, so Sluice can't compare them with their partitions"
+    UNREADABLE = (
+        "are kept because their last segment is damaged, or the broker's image doesn't report it, so Sluice can't "
+        "compare them with their partitions"
+    )
     HELD = "are kept until their RetentionHold ends"
     NOT_IN_SYNC = "are kept until all replicas of their partitions are in sync"
     COMPARING = "are being compared with their live partitions"

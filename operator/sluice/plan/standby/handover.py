@@ -238,4 +238,6 @@ class Handover:
         """The agreement in which nobody vouches any more that the previous primary is closed."""
         # The previous primary's operator clears the reason when it changes the loss to closed again.
         loss = self.loss and replace(self.loss, is_closed=False)
-        return replace(self, open_because=because, loss=loss)
+        # A standby of release 0.6.0 that is finishing its promotion looks only at the report.
+        report = self.primary and replace(self.primary, stop_clients_because=because)
+        return replace(self, open_because=because, loss=loss, primary=report)

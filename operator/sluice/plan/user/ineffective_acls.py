@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from sluice.api.body import spec_of
+from sluice.api.body import Body, spec_of
 from sluice.api.choices import AuthenticationType
 from sluice.api.objects import Cluster, User
 from sluice.api.user import Acl, Operation, PatternType, Permission, ResourceType
@@ -151,37 +151,37 @@ def check_user_acls(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> t
     """
     if "deletionTimestamp" in body["metadata"]:
         return [], []
-    problems = _list_problems(body)
-    tolerated = _list_problems(old) if old is not None and _list_allowed(body) <= _list_allowed(old) else []
+    acls, old_acls = (spec_of(each or {}).get("acls") or [] for each in (body, old))
+    problems = _list_problems(acls)
+    allowing = [acl for acl in acls if acl.get("permission") != Permission.DENY.value]
+    takes_away = all(_was_allowed(acl, operation, old_acls) for acl in allowing for operation in acl["operations"])
+    tolerated = _list_problems([*old_acls, *allowing]) if takes_away else []
     return [each for each in problems if each not in tolerated], [each for each in problems if each in tolerated]
 
 
-def _list_problems(body: Mapping[str, Any]) -> list[str]:
-    """The problems of the names, operations and hosts of a User's ACLs."""
+def _list_problems(acls: Iterable[Body]) -> list[str]:
+    """The problems of the names, operations and hosts of these ACLs."""
     problems: list[str | None] = []
-    for (resource, name, pattern), operations in _acls(body):
-        problems += name_problem(resource, name, pattern), operations_problem(resource, name, operations)
-    problems += [find_host_problem(acl.get("host", ANY)) for acl in spec_of(body).get("acls") or ()]
+    for acl in acls:
+        resource, name, pattern = _identify_resource(acl)
+        problems += name_problem(resource, name, pattern), operations_problem(resource, name, acl["operations"])
+        problems.append(find_host_problem(acl.get("host", ANY)))
     return list(dict.fromkeys(filter(None, problems)))
 
 
-def _list_allowed(body: Mapping[str, Any]) -> set[tuple[str | None, ...]]:
-    """Resource, name, pattern, host and operation of everything that a User's ACLs allow."""
-    return {
-        (acl["resource"], acl.get("name"), acl.get("pattern", PatternType.LITERAL.value), acl.get("host", ANY), each)
-        for acl in spec_of(body).get("acls") or ()
-        if acl.get("permission") != Permission.DENY.value
-        for each in acl["operations"]
-    }
+def _was_allowed(acl: Body, operation: str, old_acls: Iterable[Body]) -> bool:
+    """Whether one of the ``old_acls`` allows this operation of an ACL, on the same resource."""
+    return any(
+        old.get("permission") != Permission.DENY.value
+        and _identify_resource(old) == _identify_resource(acl)
+        and old.get("host", ANY) in (ANY, acl.get("host", ANY))
+        and not {operation, Operation.ALL.value}.isdisjoint(old["operations"])
+        for old in old_acls
+    )
 
 
-def _acls(body: Mapping[str, Any]) -> list[tuple[tuple[str, str | None, str], list[str]]]:
-    """Resource, name and pattern of each ACL, and its operations."""
-    acls = spec_of(body).get("acls") or ()
-    return [
-        ((acl["resource"], acl.get("name"), acl.get("pattern", PatternType.LITERAL.value)), acl["operations"])
-        for acl in acls
-    ]
+def _identify_resource(acl: Body) -> tuple[str, str | None, str]:
+    return acl["resource"], acl.get("name"), acl.get("pattern", PatternType.LITERAL.value)
 
 
 def unchecked_operations(resource: str, operations: Iterable[str]) -> list[str]:

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from datetime import timedelta
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -118,6 +119,18 @@ async def list_with_answer(monkeypatch, **fields):
 async def test_a_supervisor_that_cannot_tell_reports_no_time(monkeypatch):
     [folder] = await list_with_answer(monkeypatch, maxTimestamp=None)
     assert folder.evidence.max_timestamp_ms is None
+
+
+async def test_an_image_that_leaves_out_evidence_is_understood(monkeypatch):
+    [folder] = await list_with_answer(monkeypatch)
+    assert folder.evidence.max_timestamp_ms is None
+
+
+async def test_an_image_that_reports_no_evidence_proves_nothing(monkeypatch):
+    answer = [{"name": "a", "topic": "a", "partition": 0, "topicId": "id", "bytes": 70}]
+    monkeypatch.setattr(SupervisorClient, "_request", AsyncMock(return_value=answer))
+    [folder] = await SupervisorClient().list_stray_folders("host", None)
+    assert (folder.evidence.last_batch, folder.evidence.topic_deleted) == (None, False)
 
 
 @pytest.mark.parametrize("value", [-1, False, "5"])

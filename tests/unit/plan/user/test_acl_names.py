@@ -65,6 +65,22 @@ def test_a_stored_mistake_keeps_nobody_from_removing_or_denying_access() -> None
     assert "orders-*" in warning
 
 
+@pytest.mark.parametrize(
+    ("wide", "narrow"),
+    [
+        ({"operations": ["All"]}, {"operations": ["Read"]}),
+        ({"operations": ["Read"]}, {"operations": ["Read"], "host": "10.0.0.1"}),
+        ({"operations": ["Read", "Write", "Alter"]}, {"operations": ["Read", "Write"]}),
+    ],
+)
+def test_a_stored_mistake_keeps_nobody_from_narrowing_an_acl_but_from_widening_it(wide, narrow) -> None:
+    before, after = user("orders-*"), user("orders-*")
+    before["spec"]["acls"].append({"resource": "Group", "name": "billing", **wide})
+    after["spec"]["acls"].append({"resource": "Group", "name": "billing", **narrow})
+    assert check_user_acls(after, before)[0] == []
+    assert check_user_acls(before, after)[0] != []
+
+
 def test_a_mistake_in_a_new_deny_acl_is_refused() -> None:
     after = user("orders-*")
     after["spec"]["acls"][0]["permission"] = "Deny"
