@@ -46,7 +46,7 @@ test-%: setup ## Run one suite (test-replay), one part of a suite (test-replay-w
 
 # This target doesn't depend on venv, because the setup's messages would make the output invalid JSON.
 suites: ## Print the names of all suites and parts as JSON, which the hosted workflow uses for its jobs
-	@python3 -m hack.suites
+	@python$$(cat .python-version) -m hack.suites
 
 # The nightly workflow runs the next five targets.
 new-seeds: venv ## Run the simulation with new random seeds (to choose them: SEED=1 HISTORIES=10)

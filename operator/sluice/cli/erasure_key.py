@@ -12,6 +12,7 @@ from typing import Final
 import typer
 
 from sluice.cli.usage_errors_and_suggestions import fail, is_interactive
+from sluice.plan.browse.text_decoding import decode_text
 
 _USAGE: Final = 2
 _LINE: Final = re.compile(r"([^\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ufffd]*?)\r?\n")
@@ -38,9 +39,7 @@ def read_given_key(key: str | None, file: Path | None, encoding: KeyEncoding) ->
     if key is not None and file is not None:
         fail("set either --key or --key-file, but not both", _USAGE)
     if file is not None:
-        written = _without_line_break(_read(file)) if encoding is KeyEncoding.TEXT else _read(file)
-        if encoding is not KeyEncoding.RAW and (doubt := _describe_doubt(written, encoding)):
-            typer.echo(doubt, err=True)
+        written = _read_key_file(file, encoding)
     elif key is not None:
         written = os.fsencode(key)
     elif is_interactive():
@@ -57,6 +56,22 @@ def read_given_key(key: str | None, file: Path | None, encoding: KeyEncoding) ->
     if not written:
         fail("the key is empty: provide a key of at least one byte", _USAGE)
     return written
+
+
+def _read_key_file(file: Path, encoding: KeyEncoding) -> bytes:
+    """The key as a file spells it. Only the digits of hex and Base64 are decoded, because other keys are bytes."""
+    data = _read(file)
+    if encoding is KeyEncoding.RAW:
+        return data
+    if encoding is KeyEncoding.TEXT:
+        key = _without_line_break(data)
+        if doubt := _describe_doubt(key):
+            typer.echo(doubt, err=True)
+        return key
+    try:
+        return decode_text(data).encode()
+    except ValueError as error:
+        fail(f"the key isn't valid {encoding.value}, because {error}", _USAGE)
 
 
 def _read(file: Path) -> bytes:
@@ -77,20 +92,20 @@ def _without_line_break(data: bytes) -> bytes:
     return line[1].encode()
 
 
-def _describe_doubt(data: bytes, encoding: KeyEncoding) -> str | None:
+def _describe_doubt(data: bytes) -> str | None:
     """A warning if a key file seems to have more than the key, such as a byte-order mark. The bytes stay as given."""
     remedy = "If you didn't intend that, save the key as UTF-8 without a byte-order mark"
     if data.startswith(codecs.BOM_UTF8):
         return f"The file starts with a byte-order mark, which is treated as part of the key. {remedy}"
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or _UTF_16.fullmatch(data):
         return f"The file looks like UTF-16, and its bytes are used without conversion. {remedy}"
-    if encoding is KeyEncoding.TEXT and b"\n" in data and _LINE.fullmatch(data.decode(errors="replace") + "\n"):
+    if b"\n" in data and _LINE.fullmatch(data.decode(errors="replace") + "\n"):
         return (
             "The file has several lines, which are treated as one key. To erase several keys, run the command once "
             "for each key"
         )
     text = data.decode(errors="replace")
-    if encoding is KeyEncoding.TEXT and text != text.strip() and _LINE.fullmatch(text + "\n"):
+    if text != text.strip() and _LINE.fullmatch(text + "\n"):
         return (
             "The key starts or ends with whitespace, which is treated as part of the key. If you didn't intend that, "
             "remove it"

@@ -19,6 +19,7 @@ from sluice.cli.kubectl_yaml import (
     YamlDocument,
     YamlNode,
     YamlScalar,
+    make_mark_error,
     remark_on_duplicate,
 )
 
@@ -75,9 +76,10 @@ def read_documents(text: str) -> list[ManifestDocument]:
     for chunk, line in chunks:
         if len(chunk.encode()) > LARGEST_DOCUMENT:
             raise DocumentLimitError.for_size(line, f"{LARGEST_DOCUMENT // 2**20} MiB")
-    documents = _read_json(text) if len(chunks) == 1 and text.lstrip().startswith(("{", "[")) else None
-    if documents is None:
-        documents = [_read_yaml(chunk, line) for chunk, line in chunks]
+    first, _ = chunks[0]
+    in_json = _read_json(first) if first.lstrip().startswith(("{", "[")) else None
+    documents = in_json or [_read_yaml(first, 1)]
+    documents += [_read_yaml(chunk, line) for chunk, line in chunks[1:]]
     return [document for document in documents if document.value is not None]
 
 
@@ -91,6 +93,9 @@ def _split_yaml(text: str) -> Iterator[tuple[str, int]]:
         line += text.count("\n", start, separator.start())
         if separator[1].strip()[:1] not in ("", "#"):
             raise ValueError(f"in line {line}, kubectl allows only a comment after ---: move the rest to a new line")
+        # kubectl keeps a separator that ends no document, so a mark after it isn't at the start of the text.
+        if separator.start() == start and text.startswith("\ufeff", separator.end()):
+            raise make_mark_error(line + 1)
         start = separator.end()
         line += 1
     yield text[start:], line
@@ -137,6 +142,8 @@ def _read_json(text: str) -> list[ManifestDocument] | None:
         except json.JSONDecodeError as error:
             if not documents or text[start] == "#":
                 return None
+            if text[start] == "\ufeff":
+                raise make_mark_error(line) from None
             raise ValueError(
                 f"line {error.lineno} isn't JSON, although the text before it is: {error.msg}. Correct it, or put ---"
                 " between the documents"

@@ -21,6 +21,8 @@ MOST_LEVELS: Final = 100
 """Twice the depth of large CRDs, and little enough for the recursive functions that process a manifest."""
 _MOST_VALUES_PER_CHARACTER: Final = 20
 """Relative to a document's text, because many small documents could otherwise each expand to `MOST_VALUES`."""
+_MOST_GROWTH: Final = 100
+"""The factor by which aliases may multiply the length of a document's text."""
 
 
 class DocumentLimitError(ValueError):
@@ -38,6 +40,11 @@ class DocumentLimitError(ValueError):
     def for_depth(cls, line: int) -> DocumentLimitError:
         """The error for a document that starts in ``line``, and has too many levels."""
         return cls(f"the document in line {line} is nested too deeply: use at most {MOST_LEVELS} levels")
+
+
+def make_mark_error(line: int) -> ValueError:
+    """The error for a byte-order mark in a place where kubectl doesn't skip it, as in files that were joined."""
+    return ValueError(f"line {line} begins with a byte-order mark: remove it")
 
 
 class ReadingRemark(NamedTuple):
@@ -101,9 +108,9 @@ class YamlDocument:
         self.root = self._parse()
 
     def _parse(self) -> YamlNode | None:
-        if (at := self._text.find("\n\ufeff")) >= 0:  # as in files that were joined; it would become part of a key
+        if (at := self._text.find("\n\ufeff")) >= 0:  # it would become part of a key
             line = self._first_line + self._text.count("\n", 0, at + 1)
-            raise ValueError(f"line {line} begins with a byte-order mark: remove it")
+            raise make_mark_error(line)
         try:
             return self._parse_first(yaml.parse(self._text, yaml.CSafeLoader))
         except yaml.MarkedYAMLError as error:
@@ -166,7 +173,8 @@ class YamlDocument:
         self._values += anchor.values
         self._characters += anchor.characters
         most_values = min(MOST_VALUES, _MOST_VALUES_PER_CHARACTER * len(self._text))
-        if self._values > most_values or self._characters > LARGEST_DOCUMENT:
+        most_characters = min(LARGEST_DOCUMENT, _MOST_GROWTH * len(self._text))
+        if self._values > most_values or self._characters > most_characters:
             raise DocumentLimitError(
                 f"in line {line}, too many aliases multiply the size of the document: use fewer aliases"
             )

@@ -39,6 +39,8 @@ def _explain_kubeconfig_errors(context: str | None) -> Iterator[None]:
     except ExpiredLoginError as error:
         renewal = shlex.join(["kubectl", "auth", "whoami", *list_place_flags(None, context)])
         fail(f"can't connect to Kubernetes: {error}. To get a new token, run {renewal}, and then try again")
+    except UnicodeDecodeError:
+        fail("can't connect to Kubernetes: the kubeconfig isn't valid UTF-8. Save it in UTF-8")
     except (ConfigException, yaml.YAMLError, OSError) as error:
         fail(f"can't connect to Kubernetes: {error} (does kubectl work with this KUBECONFIG?)")
 

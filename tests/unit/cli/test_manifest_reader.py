@@ -30,6 +30,7 @@ EXPLOSIVE = {
     "aliases": (chain_anchors("[x]", "[*, *, *]", 30), "too many aliases"),
     "merges": (chain_anchors("{k: v}", "{<<: [*, *, *]}", 30), "too many aliases"),
     "long-aliases": (chain_anchors("x" * 100_000, "[*, *, *]", 7), "too many aliases"),
+    "few-long-aliases": (chain_anchors("x" * 1000, f"[{', '.join('*' * 30)}]", 2), "too many aliases"),
     "cycle": ("  config: &a {x: *a}\n", "an anchor contains itself"),
     "deep": ("  config: " + "[" * 500 + "]" * 500, "nested too deeply"),
     "deep-aliases": (chain_anchors("x", "[" * 60 + "*" + "]" * 60, 3), "nested too deeply"),
@@ -118,6 +119,33 @@ def test_a_list_whose_thousand_items_share_one_anchor_is_read():
     (document,) = read_documents(text)
 
     assert document.value["items"] == [{"kind": "Topic", "config": config}] * 1000
+
+
+@pytest.mark.parametrize("text", [f"---\n\ufeff{TOPIC}", '{"a": 1}\n\ufeff{"a": 2}'], ids=["yaml", "json"])
+def test_a_byte_order_mark_that_kubectl_would_not_skip_is_rejected(text):
+    with pytest.raises(ValueError, match="line 2 begins with a byte-order mark"):
+        read_documents(text)
+
+
+def test_a_byte_order_mark_after_the_end_of_a_document_is_skipped():
+    documents = read_documents("a: 1\n---\n\ufeffa: 2\n")
+
+    assert [document.value for document in documents] == [{"a": 1}, {"a": 2}]
+
+
+def test_json_before_a_separator_is_read_as_json():
+    documents = read_documents(json.dumps({"a": "😀"}) + "\n---\nb: 1\n")
+
+    assert [document.value for document in documents] == [{"a": "😀"}, {"b": 1}]
+
+
+def test_a_kubeconfig_in_another_encoding_is_rejected_with_its_cause(tmp_path, monkeypatch):
+    (tmp_path / "config").write_text("apiVersion: v1\n", encoding="utf-16")
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
+
+    result = run("replay", "list")
+
+    assert "the kubeconfig isn't valid UTF-8" in result.output
 
 
 def test_import_gives_values_the_meaning_that_they_have_for_kubectl():

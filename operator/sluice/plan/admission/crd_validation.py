@@ -90,17 +90,23 @@ def apply_crd(body: Body) -> tuple[dict[str, Any], list[FieldFault]]:
         if error.instance_path[:2] == ["metadata", "labels"] and error.schema_path[-1] == "pattern":
             faults.append(FieldFault(tuple(error.instance_path), _NOT_A_LABEL))
             continue
-        message = error.message if len(error.message) < 300 else f"{error.message[:100]} … {error.message[-100:]}"
+        message = _shorten(error.message)
         # The message starts with the value. Quotes can fix a number or a boolean, but not a list or an object.
         advice = ": put it in quotes" if message.endswith('type "string"') and message[0] not in "[{" else ""
         faults.append(FieldFault(tuple(error.instance_path), message + advice))
     return stored, faults
 
 
+def _shorten(text: str) -> str:
+    return text if len(text) < 300 else f"{text[:100]} … {text[-100:]}"
+
+
 def _fill(schema: Body, value: Any, path: FieldPath, faults: list[FieldFault]) -> Any:
     """A value with its defaults, and without nulls and unknown fields. Its faults are appended to ``faults``."""
     if "x-kubernetes-int-or-string" in schema and type(value) not in (int, str):
-        faults.append(FieldFault(path, f"{json.dumps(value)} is neither a whole number nor text: put it in quotes"))
+        faults.append(
+            FieldFault(path, f"{_shorten(json.dumps(value))} is neither a whole number nor text: put it in quotes")
+        )
     if isinstance(value, list) and "items" in schema:
         return _fill_list(schema, value, path, faults)
     if isinstance(value, dict) and schema.get("type") == "object":
