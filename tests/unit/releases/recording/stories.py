@@ -78,34 +78,34 @@ def _fill_in(command):
 def record_replay(example):
     """Run an example, and return it with its hashes and with the state before it, at its approval and after it."""
     with _make_simulation() as simulation:
-        stage = _ReplayStage(simulation, copy.deepcopy(example))
-        stage.prepare()
-        return stage.run()
+        recorder = _ReplayRecorder(simulation, copy.deepcopy(example))
+        recorder.prepare()
+        return recorder.run()
 
 
 def record_installation():
     """The state of a cluster with two logins of a User, a hold, a deletion window, snapshots and an Archive."""
     with _make_simulation() as simulation:
-        stage = _Stage(simulation, "shop", "demo")
-        stage.add_cluster("shop", "demo", _ADDRESS, retention={"classes": [{"name": "standard", "keep": "7d"}]})
-        stage.jump_to(_to_seconds(_NOW))
+        recorder = _StateRecorder(simulation, "shop", "demo")
+        recorder.add_cluster("shop", "demo", _ADDRESS, retention={"classes": [{"name": "standard", "keep": "7d"}]})
+        recorder.jump_to(_to_seconds(_NOW))
         trimming = {"class": "standard", "untilConsumedBy": {"groups": ["billing"], "atMost": "14d"}}
-        stage.apply("Topic", "orders", partitions=1, retention=trimming)
-        stage.apply("Topic", "departures", partitions=1, retention={"class": "standard"})
-        stage.apply("Topic", "old", partitions=1, deletionPolicy="Delete", deletionWindow="30d")
+        recorder.apply("Topic", "orders", partitions=1, retention=trimming)
+        recorder.apply("Topic", "departures", partitions=1, retention={"class": "standard"})
+        recorder.apply("Topic", "old", partitions=1, deletionPolicy="Delete", deletionWindow="30d")
         acls = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
-        stage.apply("User", "auditor", authentication="SCRAM-SHA-512", acls=acls)
+        recorder.apply("User", "auditor", authentication="SCRAM-SHA-512", acls=acls)
         simulation.wait(10)
         for topic in ("orders", "departures", "old"):
             simulation.kafka.produce(topic, 0, b"first", b"second")
         simulation.kafka.commit("billing", {("orders", 0): 1})
-        stage.add_billing(snapshots={"every": "1h", "keep": 48})
-        stage.add_archive()
-        stage.apply("RetentionHold", "case", topics=["departures"], reason="a lawsuit")
+        recorder.add_billing(snapshots={"every": "1h", "keep": 48})
+        recorder.add_archive()
+        recorder.apply("RetentionHold", "case", topics=["departures"], reason="a lawsuit")
         simulation.delete(Key("Topic", "shop", "old"))
         simulation.annotate(Key("User", "shop", "auditor"), {"sluice.dev/rotate": "1"})
         simulation.wait(120)
-        return stage.dump()
+        return recorder.dump()
 
 
 def intervene_in_replays():
@@ -121,16 +121,16 @@ def intervene_in_replays():
     ):
         manifest = {"metadata": {"name": "job"}, "spec": {"clusterRef": {"name": "demo"}, **spec}}
         with _make_simulation() as simulation:
-            stage, key = _ReplayStage(simulation, {"manifest": manifest}), Key("ReplayJob", "default", "job")
-            stage.prepare()
+            recorder, key = _ReplayRecorder(simulation, {"manifest": manifest}), Key("ReplayJob", "default", "job")
+            recorder.prepare()
             simulation.apply(*key, manifest["spec"], user="ann")
-            stage.await_phase(key, "AwaitingApproval")
+            recorder.await_phase(key, "AwaitingApproval")
             for verb, phase in steps:
                 if verb:
                     simulation.annotate(key, {f"sluice.dev/{verb}": simulation.write_date(simulation.now)}, user="bob")
                 else:
                     _move_positions_back(simulation)
-                stage.await_phase(key, phase)
+                recorder.await_phase(key, phase)
 
 
 def _move_positions_back(simulation):
@@ -163,7 +163,7 @@ def _encode(data):
     return None if data is None else base64.b64encode(data).decode()
 
 
-class _Stage:
+class _StateRecorder:
     """A simulation without random delays, and one namespace with a cluster."""
 
     def __init__(self, simulation, namespace, cluster):
@@ -228,7 +228,7 @@ class _Stage:
         }
 
 
-class _ReplayStage(_Stage):
+class _ReplayRecorder(_StateRecorder):
     """The clusters, topics and groups that one example refers to."""
 
     def __init__(self, simulation, example):
