@@ -169,6 +169,8 @@ def create_old_workers(space: Kubectl) -> str:
 def upgrade_beside_old_workers(operator: Environment, space: Kubectl) -> None:
     """The new operator lists the old Job and waits, the old operator keeps working, and deleting the Job ends that."""
     system, [previous] = operator.kubectl.within(SYSTEM_NAMESPACE), operator.operators()
+    # Today's release has led here before this scenario, which it hasn't in a real installation of the previous one.
+    system.run("annotate", "lease", "sluice-operator", "sluice.dev/release-")
     job = create_old_workers(space)
 
     def is_job_listed() -> bool:
