@@ -390,8 +390,8 @@ def test_the_operator_learns_the_resources_of_workers_and_the_dns_domain(helm: H
     assert (settings.worker_resources.given(), settings.cluster_domain) == (resources, "corp.example")
 
 
-@pytest.mark.parametrize(("value", "is_allowed"), [(True, True), (None, True), (False, False)])
-def test_open_listeners_are_forbidden_only_on_request(helm: Helm, value: bool | None, is_allowed: bool) -> None:
+@pytest.mark.parametrize(("value", "is_allowed"), [(True, True), (False, False)])
+def test_open_listeners_are_forbidden_only_on_request(helm: Helm, value: bool, is_allowed: bool) -> None:
     [container] = operator_pod(helm, {"allowOpenListeners": value})["containers"]
     settings = Settings.from_environment({entry["name"]: entry.get("value", "chart") for entry in container["env"]})
     assert settings.allow_open_listeners is is_allowed

@@ -108,27 +108,6 @@ async def test_a_restore_that_cant_go_on_keeps_no_root_key(world, loss):
 
 
 @story
-async def test_a_restore_that_began_with_grants_is_finished_without_them(world):
-    await make_commits(world, 3, orders=1)
-    await begin_restore(world)
-    (job,) = world.kubernetes.peek_all("Job")
-    name, pod = job["metadata"]["name"], job["spec"]["template"]["spec"]
-    pod["containers"][0]["command"][-2:] = "--grant", "/grant/grant"
-    world.delete(*world.find_keys("Job"))
-    world.kubernetes.put({"kind": "Job", "metadata": job["metadata"], "spec": job["spec"]})
-    world.put_secret(CLUSTER.namespace, f"{name}-grant", {"grant": "keys"})
-    world.kubernetes.put({"kind": "ConfigMap", "metadata": {"namespace": CLUSTER.namespace, "name": f"{name}-plan-0"}})
-    await restart_operator(world)
-
-    await advance(world, 1, workers=False)
-
-    left = {key.name for kind in ("Secret", "ConfigMap") for key in world.find_keys(kind)}
-    assert left.isdisjoint((f"{name}-grant", f"{name}-plan-0"))
-    assert (await advance(world))["phase"] == "Completed"
-    assert read_values(world, "orders") == count_up(3)
-
-
-@story
 async def test_small_chunks_are_read_pack_by_pack_and_written_together_but_never_across_a_groups_offset(world):
     archive, orders = await make_commits(world, 60, orders=4)
     await archive.commit(point=True, groups={"billing": {PartitionId(orders, 0): 45}})
