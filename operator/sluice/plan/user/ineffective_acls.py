@@ -171,11 +171,15 @@ def _list_problems(acls: Iterable[Body]) -> list[str]:
 
 def _was_allowed(acl: Body, operation: str, old_acls: Iterable[Body]) -> bool:
     """Whether one of the ``old_acls`` allows this operation of an ACL, on the same resource."""
+    hosts, operations = {acl.get("host", ANY)}, {operation}
+    if not _list_problems([acl]):  # narrowing a wildcard to something that has no effect is a new mistake
+        hosts.add(ANY)
+        operations.add(Operation.ALL.value)
     return any(
         old.get("permission") != Permission.DENY.value
         and _identify_resource(old) == _identify_resource(acl)
-        and old.get("host", ANY) in (ANY, acl.get("host", ANY))
-        and not {operation, Operation.ALL.value}.isdisjoint(old["operations"])
+        and old.get("host", ANY) in hosts
+        and not operations.isdisjoint(old["operations"])
         for old in old_acls
     )
 

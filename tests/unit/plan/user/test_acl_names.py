@@ -81,6 +81,13 @@ def test_a_stored_mistake_keeps_nobody_from_narrowing_an_acl_but_from_widening_i
     assert check_user_acls(before, after)[0] != []
 
 
+def test_narrowing_all_operations_to_one_without_effect_is_refused() -> None:
+    before, after = user(), user()
+    before["spec"]["acls"].append({"resource": "Group", "name": "billing", "operations": ["All"]})
+    after["spec"]["acls"].append({"resource": "Group", "name": "billing", "operations": ["Write"]})
+    assert check_user_acls(after, before)[0]
+
+
 def test_a_mistake_in_a_new_deny_acl_is_refused() -> None:
     after = user("orders-*")
     after["spec"]["acls"][0]["permission"] = "Deny"
