@@ -110,6 +110,11 @@ class Node:
         (self.folder / "resolv.conf").write_text("")  # pods learn nothing of the machine's own name servers
         config = self.folder / "kubelet.json"
         config.write_text(json.dumps(self._kubelet_config(authority)))
+        # The kubelet would make this mount itself, while it creates a socket in the directory by renaming a file. If
+        # the mount appears in the middle of that, the rename fails and the kubelet exits.
+        root = self.folder / "kubelet"
+        root.mkdir(exist_ok=True)
+        subprocess.run(["mount", "--bind", "--make-rshared", str(root), str(root)], check=True)
         zone = f"zone-{'abc'[self.index]}"
         processes.start(
             f"{self.name}-kubelet",
@@ -117,7 +122,7 @@ class Node:
                 str(binaries.kubernetes() / "kubelet"),
                 f"--config={config}",
                 f"--kubeconfig={kubeconfig}",
-                f"--root-dir={self.folder / 'kubelet'}",
+                f"--root-dir={root}",
                 f"--cert-dir={self.folder / 'kubelet-pki'}",
                 f"--hostname-override={self.name}",
                 f"--node-ip={network.address(self.index)}",
