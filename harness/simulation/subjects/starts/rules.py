@@ -10,6 +10,7 @@ _NOTICE_WORDING = {
     "StartDeleted": "is deleted",
     "UndatedRecords": "no timestamp",
     "OlderRecordsRead": "in timestamp order",
+    "NoCommittedOffset": "no committed offset in",
 }
 
 
