@@ -91,13 +91,14 @@ async def list_faults(here, group, logs, before, time_ms):
     await groups.commit(here, group, before)
     to = {"time": datetime.fromtimestamp(time_ms / 1000, UTC).isoformat()}
     key = await here.apply("ReplayJob", group, {"mode": "Rewind", "rewind": {"group": group, "to": to}})
-    words = (await reach_phase(here, key, "Completed"))["conditions"][0]["message"]
+    status = await reach_phase(here, key, "Completed")
+    words = status["conditions"][0]["message"]
     after, faults = await groups.committed(here, group), []
     assert after.keys() == before.keys()
     for place, log in logs.items():
         if place in before:
             faults += [f"{promise}: {why}" for promise, why in list_broken_rules(log, time_ms, after[place], words)]
-        elif log.list_wanted(time_ms) and not is_warned(words, log.name, "NoCommittedOffset"):
+        elif log.list_wanted(time_ms) and not is_warned(words, log.name, "NoCommittedOffset", status):
             faults.append(f"{place} gets no position, and isn't named: {words}")
     return faults
 

@@ -10,7 +10,6 @@ _NOTICE_WORDING = {
     "StartDeleted": "is deleted",
     "UndatedRecords": "no timestamp",
     "OlderRecordsRead": "in timestamp order",
-    "NoCommittedOffset": "no committed offset in",
 }
 
 
