@@ -13,6 +13,7 @@ from sluice.api.pods import WorkerPodTemplate
 from sluice.api.replay_pace import Pace
 from sluice.api.replay_redrive import Redrive
 from sluice.api.replay_rewind import Rewind
+from sluice.api.replay_risks import Risk
 from sluice.api.replay_selection import HeaderChanges, Provenance, Selection, SkipPresent
 from sluice.api.replay_source import Source, SourceArchive
 from sluice.api.replay_target import Target, TargetPartitioning
@@ -141,6 +142,11 @@ class ReplayJobSpec(Model):
             "allowRepeatsIn can't be changed after a replay was created: delete it, or create another ReplayJob",
         ),
         cel(
+            "has(self.accept) == has(oldSelf.accept) && (!has(self.accept) || self.accept == oldSelf.accept)",
+            "accept can't be changed after a replay was created: delete it, or create another ReplayJob",
+        ),
+        cel("self.mode == 'Copy' || self.mode == 'Redrive' || !has(self.accept)", needs.ACCEPT_NEEDS_RECORDS),
+        cel(
             "!has(self.target) || !has(self.target.schema) || self.target.schema == 'Keep' || !has(self.skipPresent) "
             "|| !has(self.skipPresent.field)",
             needs.CONVERTS_FIELDS,
@@ -233,6 +239,16 @@ class ReplayJobSpec(Model):
             "Allows this replay to deliver records again in the listed topics, although they are set to `delivery: "
             "AtMostOnce`. This applies both to copying records and to moving a group back. Use the topics' names in "
             "Kafka."
+        ),
+        json_schema_extra={"x-kubernetes-list-type": "set"},
+    )
+    accept: list[Risk] | None = Field(
+        default=None,
+        min_length=1,
+        max_length=32,
+        description=(
+            "Codes of the risks that this replay may take. Sluice refuses a replay that would lose, repeat, misplace "
+            "or alter records, and the refusal lists the codes. Approvers and the audit log see what was accepted."
         ),
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
@@ -343,6 +359,8 @@ class ReplayJobSpec(Model):
         """Raise `ValueError` if two fields can't be used together."""
         if self.archive is not None and self.mode is not Mode.COPY:
             raise ValueError(needs.ARCHIVE_NEEDS_COPY)
+        if self.accept and self.mode not in (Mode.COPY, Mode.REDRIVE):
+            raise ValueError(needs.ACCEPT_NEEDS_RECORDS)
         if self.source_ and self.source_.positions and self.mode is not Mode.DISMISS:
             raise ValueError(needs.POSITIONS_NEED_DISMISS)
         if self.redrive_ and self.source_ and self.source_.topic_ in self.redrive_.targets:

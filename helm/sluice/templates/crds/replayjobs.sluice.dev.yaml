@@ -1409,6 +1409,18 @@ spec:
                   AtMostOnce`. This applies both to copying records and to moving a group back. Use the topics'' names in
                   Kafka.'
                 x-kubernetes-list-type: set
+              accept:
+                items:
+                  description: The code of a plan's warning that refuses the replay, unless the ReplayJob accepts it.
+                  enum:
+                  - OffsetLooksLikeTime
+                  type: string
+                maxItems: 32
+                minItems: 1
+                type: array
+                description: Codes of the risks that this replay may take. Sluice refuses a replay that would lose, repeat,
+                  misplace or alter records, and the refusal lists the codes. Approvers and the audit log see what was accepted.
+                x-kubernetes-list-type: set
               dryRun:
                 default: false
                 description: If true, Sluice only makes the plan and shows it in the status. No records are copied, and no
@@ -1920,6 +1932,10 @@ spec:
             - message: 'allowRepeatsIn can''t be changed after a replay was created: delete it, or create another ReplayJob'
               rule: has(self.allowRepeatsIn) == has(oldSelf.allowRepeatsIn) && (!has(self.allowRepeatsIn) || self.allowRepeatsIn
                 == oldSelf.allowRepeatsIn)
+            - message: 'accept can''t be changed after a replay was created: delete it, or create another ReplayJob'
+              rule: has(self.accept) == has(oldSelf.accept) && (!has(self.accept) || self.accept == oldSelf.accept)
+            - message: 'accept works only in mode Copy or Redrive: remove it'
+              rule: self.mode == 'Copy' || self.mode == 'Redrive' || !has(self.accept)
             - message: 'skipPresent.by: Field can''t be used with target.schema: Translate or Migrate, because source and
                 target have different schemas: use by: Provenance or Header'
               rule: '!has(self.target) || !has(self.target.schema) || self.target.schema == ''Keep'' || !has(self.skipPresent)

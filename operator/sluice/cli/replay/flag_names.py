@@ -13,6 +13,7 @@ FLAG_OF_SETTING: Final = {
     "SkipSuperseded": "--skip-superseded",
     "ByKey": "--by-key",
     "onUnroutable": "--skip-unroutable",
+    "spec.accept": "--accept",
     "spec.allowRepeatsIn": "--allow-repeats-in",
     "spec.parallelism": "--parallelism",
     "spec.redrive.format": "--redrive",

@@ -41,7 +41,17 @@ _POLL_SECONDS: Final = 0.5
 _MISSING: Final = (Reason.TOPIC_NOT_FOUND, Reason.CLUSTER_NOT_FOUND, Reason.ARCHIVE_NOT_FOUND)
 _TTL_SECONDS: Final = 60
 """Seconds after which the operator deletes a dry run that this command couldn't delete any more."""
-_DRY_RUN_FIELDS: Final = ("clusterRef", "mode", "source", "target", "redrive", "rewind", "runId", "allowRepeatsIn")
+_DRY_RUN_FIELDS: Final = (
+    "clusterRef",
+    "mode",
+    "source",
+    "target",
+    "redrive",
+    "rewind",
+    "runId",
+    "allowRepeatsIn",
+    "accept",
+)
 
 
 async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = False, waits: bool = True) -> ReplayJob:

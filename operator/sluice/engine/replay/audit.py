@@ -37,6 +37,7 @@ _AUDITED_FIELDS: Final = {
     "skip_present",
     "pace",
     "allow_repeats_in",
+    "accept",
 }
 _AUDITED_PLAN_FIELDS: Final = {
     "archive",

@@ -42,7 +42,7 @@ from sluice.plan.replay import status_messages
 from sluice.plan.replay.confirmations import has_same_confirmations, hash_confirmations
 from sluice.plan.replay.planning.changed_spec import AlreadyCopied
 from sluice.plan.replay.planning.delivery import explain_missing_confirmation
-from sluice.plan.replay.planning.frozen_plan import empty_plan
+from sluice.plan.replay.planning.frozen_plan import empty_plan, refuse_risks
 from sluice.plan.replay.planning.missing_estimate import needs_estimate
 from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES
 from sluice.plan.replay.planning.redrive import is_redrive_from_waiting, source_topic, starts_at_first_waiting
@@ -116,13 +116,13 @@ class ReplayPlanner:
         # The preview shows whether the workers would get credentials, and adds its warnings to the plan.
         preview = await _preview_grant(job, current)
         new_plan = await make_frozen_plan(context, current.kafkas, job, preview.notes)
-        planned = new_plan.planned
+        planned = refuse_risks(job.spec, new_plan.planned)
         schemas = new_plan.schemas
         if isinstance(planned, AlreadyCopied) and planned.left is not None:
             current.entry = _build_entry(context, job, LedgerState.COMPLETED, planned.left)
             return await complete_by_earlier_specs(job, current, planned)
         if planned.plan is None:
-            return report_refused(planned.refusal or "")
+            return status_messages.report_refused_plan(job, planned.refusal or "", planned.refused_plan)
         if not job.spec.dry_run:
             entry = _build_entry(context, job, LedgerState.PLANNED, planned.plan, planned.max_batch_bytes)
             entry = replace(entry, schemas=schemas, lasting=new_plan.lasting, leader_epochs=planned.leader_epochs)

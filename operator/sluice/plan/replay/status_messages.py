@@ -249,6 +249,14 @@ def report_refused(why: str) -> ReplayReport:
     return report_end(ReplayPhase.REFUSED, Reason.REFUSED, why, "Warning")
 
 
+def report_refused_plan(job: ReplayJob, why: str, plan: ReplayPlan | None) -> ReplayReport:
+    """Report that the planner refuses a replay. A dry run also shows the ``plan`` that the replay would have."""
+    report = report_refused(why)
+    if plan is None or not job.spec.dry_run:
+        return report
+    return replace(report, planned=describe_plan(job, plan), fields={"plan": plan})
+
+
 def explain_no_retry(job: ReplayJob, report: ReplayReport) -> ReplayReport:
     """Add to a refusal that it is final. A command's temporary dry run leaves nothing for the user to delete."""
     if report.phase is not ReplayPhase.REFUSED or (job.spec.dry_run and DRY_RUN_OF in job.annotations):

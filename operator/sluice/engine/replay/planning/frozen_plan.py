@@ -43,6 +43,7 @@ from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
 from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import split_by_source, written_topics
 from sluice.plan.replay.position.offset_metadata import Counts
+from sluice.plan.text import join_sentences
 from sluice.plan.topic.until_consumed import trim_delay_ms
 from sluice.plan.warnings.stored_warnings import (
     add_warnings,
@@ -95,13 +96,20 @@ async def make_frozen_plan(
 
     # ``whole`` is the plan for the entire range, and ``planned`` is the part of it that is still to be copied.
     whole = await asyncio.to_thread(plan_replay, job.spec, observations, now)
+    problems = whole.refusal
+    if whole.refused_plan is not None and not whole_range:
+        # The refusal also lists the risks that only the comparison with other replays finds.
+        whole = PlanResult(whole.refused_plan, None)
     whole = await add_previous_pointers(context, job, observations[0], whole)
     planned = whole
     if not whole_range:
         planned = await subtract_earlier_copies(context, kafkas.target, job, whole)
         planned = await check_earlier_copies(context, kafkas.target, job, observations, planned)
-    if whole.plan is None or planned.plan is None:
+    if whole.plan is None or isinstance(planned, AlreadyCopied):
         return PlanWithSchemas(planned, schemas)
+    if problems is not None or planned.plan is None:
+        refusal = join_sentences(filter(None, [problems, planned.refusal]))
+        return PlanWithSchemas(PlanResult(None, refusal, refused_plan=planned.plan), schemas)
     why = explain_large_plan(planned.plan) or await explain_large_scan(context, job, planned.plan)
     if why is not None:
         return PlanWithSchemas(PlanResult(None, why), schemas)

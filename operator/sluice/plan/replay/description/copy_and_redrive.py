@@ -13,6 +13,7 @@ from sluice.plan.approval.plan_description import PlanDescription, PlanFact, Pla
 from sluice.plan.offset_ranges import NO_OFFSETS
 from sluice.plan.replay.description import schemas, selection
 from sluice.plan.replay.description.request import (
+    describe_accepted_risks,
     describe_allowed_repeats,
     describe_source_cluster,
     describe_topic_ids,
@@ -68,6 +69,7 @@ def _describe_writing(spec: ReplayJobSpec, plan: ReplayPlan | None) -> Iterator[
     if spec.ordering is Ordering.ACCEPT_REORDERING:
         yield PlanFact("Order", "old values may follow newer ones of the same key in the target")
     yield from describe_allowed_repeats(spec)
+    yield from describe_accepted_risks(spec)
 
 
 def _describe_target(target: Target) -> Iterator[PlanFact]:

@@ -30,6 +30,12 @@ def describe_allowed_repeats(spec: ReplayJobSpec) -> Iterator[PlanFact]:
         yield PlanFact("Repeats", f"allowed in {', '.join(spec.allow_repeats_in)}, in spite of delivery: AtMostOnce")
 
 
+def describe_accepted_risks(spec: ReplayJobSpec) -> Iterator[PlanFact]:
+    """The codes in ``spec.accept``, without which the replay might be refused."""
+    if spec.accept:
+        yield PlanFact("Accepted risks", ", ".join(spec.accept))
+
+
 def describe_topic_ids(ids: Iterable[tuple[str, str | None]]) -> Iterator[PlanFact]:
     """The ids that tell the plan's topics from earlier or later topics of the same names, as far as they are known."""
     known = dict.fromkeys(f"{topic} {topic_id}" for topic, topic_id in ids if topic_id)

@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
@@ -37,7 +37,8 @@ from sluice.plan.replay.planning.plan_input import (
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_warnings import Ranges, is_range_warning
-from sluice.plan.text import format_count
+from sluice.plan.replay.planning.refusal import explain_refusal
+from sluice.plan.text import format_count, join_sentences
 from sluice.plan.times import round_to_ms_or_none
 from sluice.plan.warnings.stored_warnings import add_warnings, read_warnings, with_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight, warning_sentence
@@ -49,6 +50,7 @@ _OTHER_BYTES: Final = 131_072
 """Bytes of the object beside its plan and its positions: spec, conditions, and who has written which field."""
 _POSITION_BYTES: Final = 12
 """Bytes of one position in ``status.progress``."""
+_MOST_PROBLEMS: Final = 8
 
 
 @dataclass(frozen=True)
@@ -56,12 +58,14 @@ class PlanResult:
     """A replay's plan, or the reason to refuse the replay.
 
     ``leader_epochs`` is set if an earlier plan froze the range: the partitions' leader epochs at that time.
+    ``refused_plan`` is the plan that a refused replay would have, if its range could be resolved.
     """
 
     plan: ReplayPlan | None
     refusal: str | None
     max_batch_bytes: int = DEFAULT_MAX_BATCH_BYTES
     leader_epochs: tuple[int, ...] = ()
+    refused_plan: ReplayPlan | None = None
 
 
 def requested_range(spec: ReplayJobSpec, number: int, now: datetime, snapshots: Snapshots) -> AskedBounds:
@@ -152,12 +156,13 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
     resolve its range to a start and an end offset in each partition.
     """
     parts = list(zip(spec.parts, observed, strict=True))
-    if refusal := _explain_refused_parts(parts):
+    views = [(part, view) for part, found in parts for view in found.split_by_target()]
+    if refusal := _join_problems(_explain_unplannable(part, view) for part, view in views):
         return PlanResult(None, refusal)
     frozen = [_freeze(part, part_input, now, several=len(parts) > 1) for part, part_input in parts]
-    for source in frozen:
-        if refusal := archive.explain_refused_archive(source.spec, source.asked, source.observed, source.ranges):
-            return PlanResult(None, refusal)
+    problems = [problem for part, view in views for problem in _list_problems(part, view)]
+    problems.append(selection.explain_large_schemas([(part, found.schemas) for part, found in parts]))
+    problems += (archive.explain_refused_archive(one.spec, one.asked, one.observed, one.ranges) for one in frozen)
 
     topics = [source.build_topic_plan(len(frozen)) for source in frozen]
     partitions, common = _assign_partitions(frozen, spec.parallelism)
@@ -182,9 +187,20 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
         **_build_topic_fields(topics),
     )
     plan = with_gaps(plan, {number: partition.gaps for number, partition in first.partitions.items()})
-    plan = with_warnings(plan, warnings)
+    plan = with_plan_hash(spec, with_warnings(plan, warnings))
+    if refusal := _join_problems(problems):
+        return PlanResult(None, refusal, refused_plan=plan)
     batch_limits = [int(topic.target_config.get("max.message.bytes", DEFAULT_MAX_BATCH_BYTES)) for topic in observed]
-    return PlanResult(with_plan_hash(spec, plan), None, min(batch_limits))
+    return PlanResult(plan, None, min(batch_limits))
+
+
+def refuse_risks(spec: ReplayJobSpec, planned: PlanResult) -> PlanResult:
+    """Refuse a new plan that has risks which the spec doesn't accept, or add them to the plan's refusal."""
+    plan = planned.plan or planned.refused_plan
+    if plan is None:
+        return planned
+    refusal = explain_refusal(spec, [planned.refusal] if planned.refusal else [], read_warnings(plan))
+    return planned if refusal is None else PlanResult(None, refusal, refused_plan=plan)
 
 
 def _list_plan_warnings(
@@ -198,13 +214,12 @@ def _list_plan_warnings(
     return warnings
 
 
-def _explain_refused_parts(parts: Sequence[tuple[ReplayJobSpec, PlanInput]]) -> str | None:
-    """The first refusal that doesn't depend on the frozen range."""
-    for part, found in parts:
-        for view in found.split_by_target():
-            if refusal := _explain_refusal(part, view):
-                return refusal
-    return selection.explain_large_schemas([(part, found.schemas) for part, found in parts])
+def _join_problems(problems: Iterable[str | None]) -> str | None:
+    """One message with the first few problems, or None. Each topic of a replay may have the same problem."""
+    distinct = list(dict.fromkeys(filter(None, problems)))
+    if further := distinct[_MOST_PROBLEMS:]:
+        distinct[_MOST_PROBLEMS:] = [f"the replay has {format_count(len(further), 'more problem')}"]
+    return join_sentences(distinct) or None
 
 
 def _collect_partitioners(parts: Sequence[tuple[ReplayJobSpec, PlanInput]]) -> dict[str, Partitioner]:
@@ -416,30 +431,33 @@ def _resolve_bounds(asked: AskedBounds, partition: SourcePartition) -> tuple[int
     return start, max(start, end)
 
 
-def _explain_refusal(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
-    """The first reason to refuse copying one source topic to one target topic, or None."""
+def _explain_unplannable(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
+    """The reason that the range of one source topic can't be resolved or mustn't be shown, or None."""
+    return (
+        replay_target.explain_same_kafka(observed.shared_kafka_id)
+        or observed.boundary.refusal
+        or range.explain_refused_range(spec.source.range, observed.source, observed.snapshots)
+    )
+
+
+def _list_problems(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str | None]:
+    """The reasons to refuse copying one source topic to one target topic, with None for each check that passes."""
     source, target = observed.source, observed.target
     wanted = range.partition_numbers(spec.source.range, source)
-    if problem := replay_target.explain_same_kafka(observed.shared_kafka_id) or observed.boundary.refusal:
-        return problem
-    if problem := range.explain_refused_range(spec.source.range, source, observed.snapshots):
-        return problem
-    earliest = {number: partition.earliest for number, partition in observed.partitions.items()}
-    deleted_start = range.explain_deleted_start(spec.source.range, source.name, earliest, observed.snapshots)
-    if deleted_start is not None and spec.source.on_expired is OnExpired.FAIL:
-        return deleted_start
-    if problem := redrive.explain_refused_routing(spec, wanted, source, target):
-        return problem
-    if problem := _explain_small_dead_letter_topic(observed, wanted):
-        return problem
-    return (
-        selection.explain_bad_selection(spec)
-        or delivery.explain_refused_delivery(spec, observed.declared)
-        or selection.explain_missing_schema(spec, target.name, observed.schemas)
+    if spec.source.on_expired is OnExpired.FAIL:
+        earliest = {number: partition.earliest for number, partition in observed.partitions.items()}
+        yield range.explain_deleted_start(spec.source.range, source.name, earliest, observed.snapshots)
+    yield redrive.explain_refused_routing(spec, wanted, source, target)
+    yield _explain_small_dead_letter_topic(observed, wanted)
+    yield selection.explain_bad_selection(spec)
+    yield delivery.explain_refused_delivery(spec, observed.declared)
+    # Each of these checks relies on the schemas that the previous one has found.
+    yield (
+        selection.explain_missing_schema(spec, target.name, observed.schemas)
         or selection.explain_undecodable(spec, observed.schemas)
         or schema_conversion.explain_refused_conversion(spec, observed)
-        or replay_target.explain_reordering(spec, target.name, observed.target_config, observed.target_writers)
     )
+    yield replay_target.explain_reordering(spec, target.name, observed.target_config, observed.target_writers)
 
 
 def explain_large_plan(plan: ReplayPlan) -> str | None:

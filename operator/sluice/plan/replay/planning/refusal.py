@@ -1,0 +1,51 @@
+"""The refusal of a replay that would lose, repeat, misplace or alter records.
+
+A warning is a risk if its code is a value of `Risk`. Harmless cases of the same subject have other codes, so the codes
+in a stored plan show what its ReplayJob has accepted.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from sluice.api.replay_risks import Risk
+from sluice.api.replay_spec import Mode, ReplayJobSpec
+from sluice.plan.text import format_count, join_sentences
+from sluice.plan.warnings.warning_codes import ReplayWarning
+
+_RISKS_OF_MODE: Final = {Mode.COPY: frozenset(Risk), Mode.REDRIVE: frozenset(Risk)}
+_MOST_OF_ONE_RISK: Final = 3
+"""A replay of 200 topics may have the same risk in each, and its refusal has to fit into a condition."""
+
+
+def list_unaccepted(spec: ReplayJobSpec, warnings: Iterable[ReplayWarning]) -> list[ReplayWarning]:
+    """The warnings that refuse a replay with this spec."""
+    accepted = spec.accept or ()
+    refusing = {risk.value for risk in _RISKS_OF_MODE.get(spec.mode, ()) if risk not in accepted}
+    return [warning for warning in warnings if warning.code in refusing]
+
+
+def explain_refusal(spec: ReplayJobSpec, problems: Sequence[str], warnings: Iterable[ReplayWarning]) -> str | None:
+    """One message with all reasons to refuse a replay, or None if there are none.
+
+    ``problems`` are the reasons that no spec can accept. Each reason contains its own solution, and the exception
+    follows all of them.
+    """
+    texts_by_code: defaultdict[str, list[str]] = defaultdict(list)
+    for warning in list_unaccepted(spec, warnings):
+        texts_by_code[warning.code].append(warning.text)
+    sentences = list(problems)
+    for code, texts in texts_by_code.items():
+        sentences += texts[:_MOST_OF_ONE_RISK]
+        if further := texts[_MOST_OF_ONE_RISK:]:
+            sentences.append(f"the plan has {format_count(len(further), 'more warning')} with the code {code}")
+    if texts_by_code:
+        sentences.append(_describe_exception([*(spec.accept or ()), *texts_by_code], has_problems=bool(problems)))
+    return join_sentences(sentences) or None
+
+
+def _describe_exception(codes: Sequence[str], *, has_problems: bool) -> str:
+    field = f"spec.accept: [{', '.join(codes)}]"
+    if has_problems:
+        return f"{field} would accept some of this, but the replay would still be refused for the other reasons"
+    return f"to run the replay anyway, create it again with {field}"
