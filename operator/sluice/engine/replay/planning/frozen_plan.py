@@ -146,7 +146,10 @@ async def _observe_sources(
     async def observe(part: ReplayJob) -> PlanInput:
         own_settings = own_settings_in(context.index, cluster_key(destination_cluster(job.spec), job.namespace))
         archived = await find_archived_source(context, kafkas, part)
-        observation = await observe_replay(kafkas, part, notes, now, snapshots, len(parts), own_settings, archived)
+        own_in_source = own_settings_in(context.index, cluster_key(job.spec.cluster_ref, job.namespace))
+        observation = await observe_replay(
+            kafkas, part, notes, now, snapshots, len(parts), own_settings, archived, own_in_source=own_in_source
+        )
         if archived is not None and not is_frozen:  # afterwards, so that no election precedes the range unseen
             await require_same_log(kafkas, archived, observation.partitions)
         if archived is None:

@@ -32,6 +32,7 @@ from sluice.plan.records.offset_at_time import TimeBounds, is_dated
 from sluice.plan.replay.planning.frozen_plan import lookup_times, requested_range
 from sluice.plan.replay.planning.plan_input import (
     NO_LIMIT,
+    SOURCE_CONFIGS,
     TARGET_CONFIGS,
     OpenTransaction,
     PlanInput,
@@ -74,12 +75,14 @@ async def observe_replay(
     beside: int = 1,
     own: OwnSettings = lambda _, config: config,
     archived: OpenedSource | None = None,
+    *,
+    own_in_source: OwnSettings = lambda _, config: config,
 ) -> PlanInput:
     """Observe one source topic and its targets, as the input of a plan.
 
     ``notes`` are further warnings, and ``known`` are the group snapshots that the range refers to. ``beside`` is the
     number of topics that are observed at the same time. ``own`` returns a target's settings without temporary changes
-    by Sluice. If ``archived`` is set, the source is read from that archive.
+    by Sluice, and ``own_in_source`` the source's. If ``archived`` is set, the source is read from that archive.
 
     Raise `WaitingError` if a topic doesn't exist.
     """
@@ -87,6 +90,7 @@ async def observe_replay(
     with name_cluster_in_errors(kafkas.source_label):
         source_admin = await kafkas.source()
         source = archived.topic if archived else await _require_source(source_admin, job, kafkas.source_label)
+        source_config = None if archived else await _describe_source_config(source_admin, source, own_in_source)
 
     # Observe the topics that the replay writes to. Only a Redrive has more than one target.
     dead_letter_name = dead_letter_topic(job.spec)
@@ -111,6 +115,7 @@ async def observe_replay(
         source=source,
         target=target.topic,
         partitions=partitions,
+        source_config=source_config,
         target_config=target.config,
         target_writers=target.writers,
         scanned_offsets=await _count_scanned_offsets(admin, job.spec, target.topic, ranges),
@@ -129,6 +134,17 @@ async def _require_source(admin: KafkaAdmin, job: ReplayJob, label: str | None) 
     name = job.spec.source.topic
     topics = await _require_topics(admin, [name], label)
     return topics[name]
+
+
+async def _describe_source_config(
+    admin: KafkaAdmin, source: TopicDescription, own: OwnSettings
+) -> dict[str, str] | None:
+    """The settings that decide how long the source keeps its records; None if Sluice may not describe them."""
+    try:
+        configs = (await admin.describe_topic_configs({source.name: SOURCE_CONFIGS})).get(source.name, {})
+    except KafkaRefusedError:
+        return None
+    return {key: value.value for key, value in own(source, configs).items() if value.value is not None} or None
 
 
 def _list_requested_ranges(

@@ -28,6 +28,7 @@ TARGET_CONFIGS: Final = (
     _DIFFERENCE,
     "retention.ms",
 )
+SOURCE_CONFIGS: Final = ("cleanup.policy", "retention.ms", "retention.bytes")
 NO_LIMIT: Final = 9223372036854775807
 
 
@@ -149,6 +150,8 @@ class PlanInput:
     target: TopicDescription
     """The first target; further targets of a Redrive are in ``others``."""
     partitions: Mapping[int, SourcePartition]
+    source_config: Mapping[str, str] | None = None
+    """The source's settings without temporary overrides; None for an archive, or if Sluice may not describe them."""
     target_config: Mapping[str, str]
     target_writers: tuple[str, ...] = ()
     """Live writers of the target, in words."""
