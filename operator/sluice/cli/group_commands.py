@@ -6,7 +6,7 @@ import typer
 
 from sluice.cli.browse.options import OfCluster
 from sluice.cli.options import Context, ManifestOutput, Namespace, add_commands, parse_seconds
-from sluice.cli.replay.selection_options import SkipUnroutable
+from sluice.cli.replay.selection_options import Accept, SkipUnroutable
 
 JobName = Annotated[
     str | None,
@@ -126,6 +126,7 @@ def redrive(
             "topic TARGET instead. Can be repeated. Default: the group's topics.",
         ),
     ] = None,
+    accept: Accept = None,
     accept_reordering: Annotated[
         bool,
         typer.Option(
@@ -164,6 +165,7 @@ def redrive(
         end=None,
         dry_run=dry_run,
         topics=tuple(topic or ()),
+        accept=tuple(accept or ()),
         accept_reordering=accept_reordering,
         skip_unroutable=skip_unroutable,
         records_per_second=records_per_second,

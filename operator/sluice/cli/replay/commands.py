@@ -306,6 +306,7 @@ def create(
             "dry run, which the next replay create with the same name replaces.",
         ),
     ] = False,
+    accept: selects.Accept = None,
     accept_reordering: Annotated[
         bool,
         typer.Option(
@@ -455,6 +456,7 @@ def create(
         dry_run=dry_run,
         run_id=run_id,
         parallelism=parallelism,
+        accept=tuple(accept or ()),
         accept_reordering=accept_reordering,
         skip_superseded=skip_superseded,
         rewind=rewind,

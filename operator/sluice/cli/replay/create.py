@@ -15,6 +15,7 @@ from pydantic import ValidationError
 from sluice.api.base import API_VERSION, ConditionType, problems
 from sluice.api.objects import ConsumerGroup, ReplayJob, find_condition
 from sluice.api.replay import ReplayPhase
+from sluice.api.replay_risks import Risk
 from sluice.api.replay_spec import ReplayJobSpec
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output, print_note
@@ -86,6 +87,7 @@ class ReplayFlags:
     dry_run: bool = False
     run_id: str | None = None
     parallelism: int | None = None
+    accept: tuple[Risk, ...] = ()
     accept_reordering: bool = False
     skip_superseded: bool = False
     rewind: str | None = None
@@ -315,6 +317,8 @@ def replay_manifest(request: ReplayFlags) -> dict[str, Any]:
         spec["ordering"] = "SkipSuperseded"
     if request.allow_repeats_in:
         spec["allowRepeatsIn"] = sorted(set(request.allow_repeats_in))
+    if request.accept:
+        spec["accept"] = sorted({risk.value for risk in request.accept})
     if request.dry_run:
         spec["dryRun"] = True
     if request.run_id is not None:
@@ -381,6 +385,8 @@ def _check_flags_of_mode(request: ReplayFlags) -> None:
     is_copy = request.rewind is None and request.redrive is None
     if not is_copy and (request.schema or request.migrations):
         raise ValueError("--schema and --migration work only for a copy: leave them out")
+    if request.rewind is not None and request.accept:
+        raise ValueError("--accept works only for a copy or a Redrive: leave it out")
     if not is_copy and request.by_key:
         raise ValueError("--by-key works only for a copy: leave it out")
     if request.redrive is None and request.skip_unroutable:

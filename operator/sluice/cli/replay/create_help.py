@@ -36,5 +36,8 @@ class ReplayCreateCommand(CommandWithOptionGroups):
         ("Options for speed", ("--parallelism", "--records-per-second", "--bytes-per-second")),
         ("Options for moving a consumer group (Rewind)", ("--rewind", "--only-back", "--only-forward", "--wait")),
         ("Options for sending dead letters back (Redrive)", ("--dead-letters-of", "--redrive", "--skip-unroutable")),
-        ("Options for previewing, confirming and repeating", ("--dry-run", "--output", "--yes", "--run-id")),
+        (
+            "Options for previewing, confirming and repeating",
+            ("--dry-run", "--output", "--accept", "--yes", "--run-id"),
+        ),
     )

@@ -30,14 +30,17 @@ FLAG_OF_SETTING: Final = {
     "spec.source.onExpired": "--skip-expired",
     "spec.source.positions": "--only",
     "spec.source.range.from.at": "--from",
+    "spec.source.range.from.time": "--from",
     "spec.source.range.partitions": "--partition",
     "spec.source.range.readToEnd": "--read-to-end",
+    "spec.source.range.to.time": "--to",
     "spec.target.clusterRef": "--target-cluster",
     "spec.target.migrations": "--migration",
     "spec.target.schema": "--schema",
     "spec.validation.onInvalid": "--on-invalid",
 }
-_NAME: Final = re.compile(r"\w+(?:\.\w+)*")
+_NAME: Final = re.compile(r"(?P<setting>\w+(?:\.\w+)*)(?:(?<=spec\.accept): \[(?P<codes>[\w, ]+)\])?")
+"""The name of a field or a value. ``spec.accept`` includes its list, because each code needs a flag of its own."""
 
 
 def add_flag_names(message: str) -> str:
@@ -46,7 +49,9 @@ def add_flag_names(message: str) -> str:
     flags = {setting: flag for setting, flag in FLAG_OF_SETTING.items() if flag in available}
 
     def add_flag(name: re.Match[str]) -> str:
-        flag = flags.pop(name[0], None)  # only once
+        flag = flags.pop(name["setting"], None)  # only once
+        if flag is not None and name["codes"]:
+            flag = " ".join(f"{flag} {code}" for code in name["codes"].split(", "))
         return name[0] if flag is None else f"{name[0]} ({flag})"
 
     return _NAME.sub(add_flag, message)
@@ -54,4 +59,4 @@ def add_flag_names(message: str) -> str:
 
 def find_setting_flags(message: str) -> dict[str, str]:
     """The flags of ``replay create`` for the settings that a message mentions, by setting."""
-    return {name: FLAG_OF_SETTING[name] for name in _NAME.findall(message) if name in FLAG_OF_SETTING}
+    return {name: FLAG_OF_SETTING[name] for name, _ in _NAME.findall(message) if name in FLAG_OF_SETTING}

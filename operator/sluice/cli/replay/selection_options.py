@@ -4,6 +4,8 @@ from typing import Annotated
 
 import typer
 
+from sluice.api.replay_risks import Risk
+
 Key = Annotated[list[str] | None, typer.Option("--key", help="Select only records with this key. Can be repeated.")]
 KeyPrefix = Annotated[
     list[str] | None,
@@ -61,6 +63,17 @@ ReadToEnd = Annotated[
     bool,
     typer.Option(
         "--read-to-end", help="If --to is a time, read each partition to its end, so that no late record is missed."
+    ),
+]
+Accept = Annotated[
+    list[Risk] | None,
+    typer.Option(
+        "--accept",
+        metavar="CODE",
+        help=(
+            "Run the replay in spite of the risk with this code. Sluice refuses a replay that would lose, repeat, "
+            "misplace or alter records, and the refusal lists the codes. Can be repeated."
+        ),
     ),
 ]
 SkipUnroutable = Annotated[
