@@ -5,7 +5,7 @@ from typing import Annotated
 import typer
 
 from sluice.cli.browse.options import OfCluster
-from sluice.cli.options import Context, ManifestOutput, Namespace, add_commands, parse_seconds
+from sluice.cli.options import Context, ManifestOutput, Namespace, add_commands, parse_seconds, reject_empty
 from sluice.cli.replay.selection_options import Accept, SkipUnroutable
 
 JobName = Annotated[
@@ -45,6 +45,7 @@ def rewind(
         typer.Option(
             "--topic",
             metavar="TOPIC[:PARTITIONS]",
+            callback=reject_empty,
             help="Move only the offsets in this topic, or in some of its partitions, such as orders:2 or orders:0,1,2."
             " Can be repeated.",
         ),
@@ -122,6 +123,7 @@ def redrive(
         list[str] | None,
         typer.Option(
             metavar="ORIGIN[=TARGET]",
+            callback=reject_empty,
             help="Send back the dead letters that came from the topic ORIGIN. With =TARGET, send them to the "
             "topic TARGET instead. Can be repeated. Default: the group's topics.",
         ),

@@ -21,6 +21,7 @@ from sluice.cli.redrive_trial import describe_none_waiting
 from sluice.cli.replay.create import ReplayFlags
 from sluice.cli.replay.plan_output import describe_after_phase, print_plan
 from sluice.cli.replay.prompts import plan_dry_run
+from sluice.cli.replay.replacement import create_or_replace
 from sluice.cli.usage_errors_and_suggestions import fail, is_interactive, list_place_flags, print_failure
 from sluice.kube.client import Kube
 from sluice.plan.browse.position_ranges import parse_position_list
@@ -173,4 +174,4 @@ async def _try_dismissal(kube: Kube, manifest: Mapping[str, Any], _namespace: st
 
 @with_kubernetes
 async def _create(kube: Kube, manifest: Mapping[str, Any], _namespace: str) -> None:
-    await kube.create(manifest)
+    await create_or_replace(kube, manifest)

@@ -22,7 +22,7 @@ from sluice.cli.group_replay import (
 from sluice.cli.kubernetes import current_namespace, get_resource, with_kubernetes
 from sluice.cli.redrive_trial import add_dead_letters, describe_none_waiting, try_redrive
 from sluice.cli.replay.create import ReplayFlags, run_create
-from sluice.cli.replay.plan_output import list_plan_warnings
+from sluice.cli.replay.plan_output import list_plan_warnings, print_plan
 from sluice.cli.replay.prompts import plan_dry_run, print_warnings
 from sluice.cli.usage_errors_and_suggestions import (
     fail,
@@ -62,6 +62,8 @@ def run_redrive(
     namespace = namespace or current_namespace(context)
     trial = _try_redrive(request, namespace, context)
     if (why := find_refusal(trial)) is not None:
+        if request.dry_run and trial.status.plan is not None:
+            print_plan(trial)
         return print_refusal(why)
     note_missing_plan(trial)
     if (plan := trial.status.plan) is not None:

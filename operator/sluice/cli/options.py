@@ -28,6 +28,17 @@ def parse_seconds(given: str | int) -> int:
     return -(-milliseconds(text) // 1000)
 
 
+def reject_empty[Given: (str | None, list[str] | None)](given: Given) -> Given:
+    """The callback of a flag that narrows what a command reads. An unset shell variable mustn't select everything.
+
+    Raises:
+        typer.BadParameter: the flag's value is empty.
+    """
+    if "" in (given if isinstance(given, list) else [given]):
+        raise typer.BadParameter("it is empty: set it, or leave it out")
+    return given
+
+
 Seconds = Annotated[
     int,
     typer.Option(

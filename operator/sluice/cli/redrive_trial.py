@@ -39,9 +39,10 @@ async def try_redrive(body: Mapping[str, Any], run_dry: RunDry) -> ReplayJob:
     instead, because reordering is no reason to refuse a Redrive that has no dead letters to send.
     """
     trial = await run_dry(body)
-    if trial.status.phase in ENDED and body["spec"].get("ordering") != Ordering.ACCEPT_REORDERING:
+    may_be_empty = trial.status.plan is None or not trial.status.plan.offsets
+    if trial.status.phase in ENDED and may_be_empty and body["spec"].get("ordering") != Ordering.ACCEPT_REORDERING:
         lenient = await run_dry({**body, "spec": {**body["spec"], "ordering": Ordering.ACCEPT_REORDERING.value}})
-        if lenient.status.plan is not None and not lenient.status.plan.offsets:
+        if lenient.status.phase not in ENDED and lenient.status.plan is not None and not lenient.status.plan.offsets:
             return lenient
     return trial
 

@@ -14,6 +14,7 @@ from sluice.cli.options import (
     StreamOutput,
     add_commands,
     add_group,
+    reject_empty,
 )
 from sluice.cli.usage_errors_and_suggestions import PlainCommand, fail
 
@@ -172,7 +173,10 @@ def read(
     url: Annotated[str, typer.Argument(metavar="URL", help="The bucket and prefix, such as s3://bucket/prefix.")],
     *,
     topic: Annotated[
-        str | None, typer.Option(metavar="NAME", help="Print the records of the topic with this name or id.")
+        str | None,
+        typer.Option(
+            metavar="NAME", callback=reject_empty, help="Print the records of the topic with this name or id."
+        ),
     ] = None,
     partition: Annotated[
         list[int] | None, typer.Option(min=0, metavar="NUMBER", help="Read only this partition. May be repeated.")
@@ -182,11 +186,18 @@ def read(
         typer.Option(
             "--from",
             metavar="BOUND",
+            callback=reject_empty,
             help="Start of the range: an offset, PARTITION:OFFSET, a time (2027-01-31T12:00:00Z) or an age (6h).",
         ),
     ] = "Earliest",
     end: Annotated[
-        str, typer.Option("--to", metavar="BOUND", help="End of the range (exclusive), in the same formats as --from.")
+        str,
+        typer.Option(
+            "--to",
+            metavar="BOUND",
+            callback=reject_empty,
+            help="End of the range (exclusive), in the same formats as --from.",
+        ),
     ] = "Latest",
     points: Annotated[bool, typer.Option("--points", help="List the restore points.")] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print each entry as a line of JSON.")] = False,

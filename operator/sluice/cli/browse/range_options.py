@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from sluice.cli.options import reject_empty
+
 if TYPE_CHECKING:
     from sluice.cli.browse.connect import Connected
     from sluice.plan.browse.search_range import ResolvedRange
@@ -14,6 +16,7 @@ RangeStart = Annotated[
     str | None,
     typer.Option(
         "--from",
+        callback=reject_empty,
         help="Start of the range, inclusive: Earliest, an offset, PARTITION:OFFSET (which reads only that "
         "partition), a time (RFC 3339, or 2026-11-01 for 00:00 UTC), a duration ago (6h, 7d), snapshot:NAME, or "
         "snapshot:GROUP@TIME (the group's offsets at that time).",
@@ -22,7 +25,10 @@ RangeStart = Annotated[
 RangeEnd = Annotated[
     str | None,
     typer.Option(
-        "--to", help="End of the range, exclusive: Latest, or any value that --from accepts.", show_default="Latest"
+        "--to",
+        callback=reject_empty,
+        help="End of the range, exclusive: Latest, or any value that --from accepts.",
+        show_default="Latest",
     ),
 ]
 Partitions = Annotated[

@@ -5,11 +5,10 @@ from typing import Any
 
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.replay_spec import Mode
-from sluice.cli.replay.plan_output import estimate_lines
+from sluice.cli.replay.plan_output import estimate_lines, read_plan_warnings
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import selects_unevaluated
 from sluice.plan.replay.rewind.descriptions import describe_skips
-from sluice.plan.warnings.stored_warnings import read_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, sort_by_weight
 
 
@@ -49,8 +48,7 @@ def _list_warnings(job: ReplayJob) -> Iterator[ReplayWarning]:
         yield ReplayWarning(WarningCode.UNCLASSIFIED, f"this version doesn't know {fields}: upgrade the command")
     if job.status.estimate is not None and job.status.estimate.problem:
         yield ReplayWarning(WarningCode.UNCLASSIFIED, f"the replay would fail: {job.status.estimate.problem}")
-    if (plan := job.status.rewind or job.status.plan) is not None:
-        yield from read_warnings(plan)
+    yield from read_plan_warnings(job)
 
 
 def _locate_source(job: ReplayJob) -> dict[str, str | None] | None:

@@ -49,6 +49,7 @@ async def build_redrive(kube: Kube, form: RedriveForm) -> RequestedRedrive:
         target=None,
         start=None,
         end=None,
+        accept=form.accept,
         accept_reordering=form.accept_reordering,
     )
     try:

@@ -9,6 +9,7 @@ from pydantic import AfterValidator, AwareDatetime, BaseModel, BeforeValidator, 
 from pydantic.alias_generators import to_camel
 
 from sluice.api.objects import Key
+from sluice.api.replay_risks import Risk
 from sluice.browse.cluster_and_topic_lookup import parse_key
 from sluice.browse.session import BrowseError
 from sluice.cli.replay.create import ReplayFlags, SelectionFlags, replay_manifest
@@ -144,11 +145,13 @@ class JobForm(ClusterForm):
     """A ReplayJob to be. The server has sent the last two fields, in its first answer about this form.
 
     Attributes:
+        accept: the risks whose boxes the person has checked.
         manifest: the manifest that the page shows.
         now: the time from which that manifest counts an age such as ``6h``.
     """
 
     name: str
+    accept: tuple[Risk, ...] = ()
     manifest: str = ""
     now: AwareDatetime = Field(default_factory=lambda: datetime.now(UTC))
 
@@ -197,6 +200,7 @@ def _list_rewind_flags(form: RewindForm) -> ReplayFlags:
         target=None,
         start=None,
         end=goal or None,
+        accept=form.accept,
         rewind=form.group,
         topics=_list_rewound_topics(form),
         only_back=form.only_back,
@@ -214,6 +218,7 @@ def _list_copy_flags(form: CopyForm) -> ReplayFlags:
         target=form.target,
         start=form.start or None,
         end=form.end or None,
+        accept=form.accept,
         accept_reordering=form.ordering == "AcceptReordering",
         skip_superseded=form.ordering == "SkipSuperseded",
         selection=form.build_selection("Exclude" if form.exclude_on_error else None),

@@ -28,7 +28,7 @@ from sluice.cli.printing import format_output
 from sluice.cli.redrive_trial import try_redrive
 from sluice.cli.replay.control import KIND, explain_needless_act, explain_refused_approval
 from sluice.cli.replay.expression_error_output import explain_listing
-from sluice.cli.replay.plan_output import describe_ready
+from sluice.cli.replay.plan_output import describe_after_phase, describe_ready, list_refusing_warnings
 from sluice.cli.replay.watch import describe_final_counts, describe_progress, is_replay_over
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
@@ -141,7 +141,7 @@ class ReplayRoutes:
         if isinstance(form, RedriveForm):
             redrive = await build_redrive(self._kube, form)
             job = await try_redrive(redrive.manifest, run_dry)
-            if job.status.plan is not None:
+            if job.status.plan is not None and job.status.phase is ReplayPhase.PLANNED:
                 verdict = judge_redrive(job.status.plan, redrive.topic)
         else:
             job = await run_dry(build_manifest(form))
@@ -149,7 +149,10 @@ class ReplayRoutes:
                 job = add_only_forward(job)
                 manifest = format_output(build_manifest(form.model_copy(update={"only_forward": True})), "yaml")
                 verdict = {"amended": {"onlyForward": True, "manifest": manifest}}
-        if job.status.phase is not ReplayPhase.PLANNED:
+        if job.status.phase is ReplayPhase.REFUSED and job.status.plan is not None:
+            risks = dict.fromkeys(warning.code.value for warning in list_refusing_warnings(job))
+            verdict = {"refusal": reword_for_page(describe_after_phase(job)), "risks": list(risks)}
+        elif job.status.phase is not ReplayPhase.PLANNED:
             raise BrowseError(". ".join([describe_ready(job), *notes]))
         planned = view_plan(job) | verdict
         warnings = [warning | {"text": reword_for_page(warning["text"])} for warning in planned["warnings"]]

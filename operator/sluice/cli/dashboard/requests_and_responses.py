@@ -35,6 +35,8 @@ CONTROLS: Final = {
     "--text": '"Value contains"',
     "--where": '"Expression"',
     "--hex": "an expression with keyHex, headersHex or valueHex",
+    "spec.source.range.from.time": "From",
+    "spec.source.range.to.time": "To",
     "spec.rewind.onlyBack": '"Only move back"',
     "--only-back": '"Only move back"',
     "--only-forward": '"Only move forward"',

@@ -21,6 +21,7 @@ from sluice.cli.options import (
     add_commands,
     add_group,
     parse_seconds,
+    reject_empty,
 )
 from sluice.cli.replay import selection_options as selects
 from sluice.cli.replay.create_help import ReplayCreateCommand
@@ -31,6 +32,7 @@ Start = Annotated[
     str | None,
     typer.Option(
         "--from",
+        callback=reject_empty,
         help=(
             "Start of the range, inclusive. Use Earliest, an offset, PARTITION:OFFSET (which reads only that "
             "partition), a time (RFC 3339, or 2026-11-01 for 00:00 UTC), "
@@ -44,6 +46,7 @@ End = Annotated[
     str | None,
     typer.Option(
         "--to",
+        callback=reject_empty,
         help=(
             "End of the range, exclusive. Use Latest, or an offset, time, age or snapshot as for --from. With "
             "--rewind, this is where the group is moved to, and can also be Earliest, or +N or -N offsets from the "
@@ -237,13 +240,14 @@ def create(
     topic: Annotated[
         list[str] | None,
         typer.Option(
+            callback=reject_empty,
             help=(
                 "Topic to include; can be repeated. For a copy of several topics, use SOURCE=TARGET instead of "
                 "--source and --target. With --rewind, use TOPIC or TOPIC:0,1,2 to move offsets only in that topic or "
                 "in those partitions. With --redrive, "
                 "use ORIGIN to send back the dead letters that came from that topic, or ORIGIN=TARGET to send them to "
                 "another topic."
-            )
+            ),
         ),
     ] = None,
     only_back: Annotated[
@@ -267,8 +271,7 @@ def create(
             "-y",
             help=(
                 "Don't ask for confirmation. A script needs this flag for a Rewind that skips unread records, or a "
-                "Redrive that sends dead letters a second time. Only in a terminal, the command also asks before it "
-                "copies records a second time, ignores an empty filter, or creates a replay whose topic is missing."
+                "Redrive that sends dead letters a second time. It accepts no risk for which Sluice refuses a replay."
             ),
         ),
     ] = False,
@@ -379,6 +382,7 @@ def create(
         str | None,
         typer.Option(
             metavar="WHAT",
+            callback=reject_empty,
             help=(
                 "Validate values against the target's schema, and choose what to do with an invalid record: Fail, "
                 "Skip, or DeadLetter=TOPIC."
@@ -423,9 +427,9 @@ def create(
 ) -> None:
     """Create a replay, or print its manifest for Git with -o yaml.
 
-    The exit code is 1 if the replay isn't created, or if the operator refuses it within a few seconds. It is 0 if the
-    replay is waiting for a missing topic. It is 2 if a number could be either an offset or a time, and the command
-    can't ask you because it isn't running in a terminal.
+    The command waits up to 20 seconds for the replay's plan. It replaces a dry run or a refused replay with the same
+    name. The exit code is 1 if the replay isn't created or is refused, and 0 if it is waiting for a missing topic. It
+    is 2 if a flag is empty, or if a Rewind's number could be either an offset or a time and there is no terminal.
     """
     from sluice.cli.replay.create import ReplayFlags, SelectionFlags, run_create
 

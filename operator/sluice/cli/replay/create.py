@@ -4,7 +4,7 @@ import asyncio
 import re
 import shlex
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any, Final
@@ -12,28 +12,29 @@ from typing import Any, Final
 import typer
 from pydantic import ValidationError
 
-from sluice.api.base import API_VERSION, ConditionType, problems
-from sluice.api.objects import ConsumerGroup, ReplayJob, find_condition
+from sluice.api.base import API_VERSION, problems
+from sluice.api.objects import ConsumerGroup, ReplayJob
 from sluice.api.replay import ReplayPhase
 from sluice.api.replay_risks import Risk
-from sluice.api.replay_spec import ReplayJobSpec
+from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output, print_note
-from sluice.cli.replay.dry_run_replacement import create_replacing_dry_run
 from sluice.cli.replay.flag_names import add_flag_names
-from sluice.cli.replay.plan_output import describe_after_phase, print_plan
+from sluice.cli.replay.plan_output import describe_after_phase, list_plan_warnings, print_plan
 from sluice.cli.replay.prompts import (
     ask_offset_or_time,
-    confirm_empty_flags,
     has_offset,
+    has_verdict,
     may_create,
     may_skip_records,
     print_only_forward_note,
     print_other_targets,
+    print_warnings,
     read_first_verdict,
     try_before_creating,
     warn_if_missing,
 )
+from sluice.cli.replay.replacement import create_or_replace
 from sluice.cli.replay.retry_note import print_retry_note
 from sluice.cli.replay.rewind_topics import parse_rewind_topics, replace_position
 from sluice.cli.replay.watch import is_finished_dry_run
@@ -126,23 +127,21 @@ def run_create(
 ) -> int:
     """Create a ReplayJob, or print its manifest in the format ``output``; return the exit code.
 
-    The code is 1 if the replay isn't created, or is known to be refused. It is 2 if a number may be an offset or a
-    time, and there is no terminal to ask on.
+    The code is 1 if the replay isn't created, or is known to be refused. It is 2 if a filter is empty, or if a
+    Rewind's number may be an offset or a time, and there is no terminal to ask on.
 
-    ``yes`` skips the prompts about skipped records, repeated records and empty flags. ``has_warned`` means that the
-    caller prints the plan's warnings, so this function doesn't.
+    ``yes`` skips the prompts about skipped records and repeated dead letters. ``has_warned`` means that the caller
+    prints the plan's warnings, so this function doesn't.
     """
     if refusal := describe_bad_name("ReplayJob", request.name):
         return print_failure(refusal)
-    selection, empty_flags = drop_empty_flags(request.selection)
-    request = replace(request, selection=selection)
+    if why := request.selection.explain_empty_flag():
+        fail(why, 2)
     if request.dead_letters_of is not None and (request.redrive is None or not request.topics):
         request = _with_group(request, namespace, context)
     body = _validated_body(request)
     if note := request.selection.describe_hex_as_text():
         typer.echo(note, err=True)
-    if not confirm_empty_flags(empty_flags, asks=not (yes or request.dry_run or output)):
-        return 1
     if output is None:
         body["metadata"]["namespace"] = namespace or current_namespace(context)
         if not has_warned:
@@ -154,25 +153,14 @@ def run_create(
 def _print_manifest(request: ReplayFlags, output: str, namespace: str | None) -> int:
     """Print the ReplayJob's manifest in the format ``output``, and return the exit code."""
     # Only the manifest is printed, so no dry run can show whether a number is an offset, and the user has to decide.
-    answers = {flag: ask_offset_or_time(flag, offset, time) for flag, offset, time in _ambiguous_bounds(request)}
-    request = _with_bounds(request, answers)
+    if (doubt := _find_ambiguous_goal(request)) is not None:
+        request = replace(request, end=ask_offset_or_time(*doubt))
     body = _validated_body(request)
     if namespace:
         body["metadata"]["namespace"] = namespace
     _print_bound_times(request, body)
     sys.stdout.write(format_output(body, output) + "\n")
     return 0
-
-
-def drop_empty_flags(flags: SelectionFlags) -> tuple[SelectionFlags, list[str]]:
-    """The selection without the flags that may be empty, such as ``--where "$FILTER"`` in a script; and their names."""
-    given = {"--where": flags.where, "--key-regex": flags.key_regex, "--key-share": flags.key_share}
-    rest = replace(
-        flags, where=flags.where or None, key_regex=flags.key_regex or None, key_share=flags.key_share or None
-    )
-    if flags.where == "" and rest.cel is None:
-        rest = replace(rest, on_error=None)
-    return rest, [flag for flag, value in given.items() if value == ""]
 
 
 @with_kubernetes
@@ -193,12 +181,13 @@ async def _create(
 ) -> int:
     """Create the ReplayJob ``body``, unless the user declines after seeing a dry run; return the exit code.
 
-    The spec in ``body`` is replaced once ambiguous bounds are clarified. ``yes`` skips the prompts.
+    The spec in ``body`` is replaced once an ambiguous goal is clarified. ``yes`` skips the prompts.
     ``has_warned`` means that the caller prints the plan's warnings, and then the operator's verdict isn't awaited.
     """
     async with open_kubernetes(context) as kube:
-        request = await _clarify_bounds(kube, request, body)
-        body["spec"] = _validated_body(request)["spec"]
+        if (doubt := _find_ambiguous_goal(request)) is not None and not await has_offset(kube, body, doubt[0]):
+            request = replace(request, end=ask_offset_or_time(*doubt))
+            body["spec"] = _validated_body(request)["spec"]
         _print_bound_times(request, body)
         asks = not (yes or request.dry_run)
         # Even with --yes, the plan of a Rewind decides its direction. A caller that warns has its own dry run.
@@ -209,20 +198,10 @@ async def _create(
             body["spec"]["rewind"]["onlyForward"] = True
         if asks and trial is not None and not may_create(trial, body, has_warned=has_warned):
             return 1
-        await create_replacing_dry_run(kube, body)
-        expects_refusal = trial is not None and trial.status.phase in _WILL_NOT_RUN
-        job = None if has_warned else await read_first_verdict(kube, body, expects_refusal=expects_refusal)
+        await create_or_replace(kube, body)
+        job = None if has_warned else await read_first_verdict(kube, body)
     place = shlex.join(list_place_flags(body["metadata"]["namespace"], context))
     return _report_creation(request, place, job, trial, has_warned=has_warned)
-
-
-async def _clarify_bounds(kube: Kube, request: ReplayFlags, body: dict[str, Any]) -> ReplayFlags:
-    """Ask the user about each bound that could be an offset or a time, unless the source has that offset."""
-    answers = {}
-    for flag, offset, time in _ambiguous_bounds(request):
-        if not await has_offset(kube, body, offset):
-            answers[flag] = ask_offset_or_time(flag, offset, time)
-    return _with_bounds(request, answers)
 
 
 def _report_creation(
@@ -235,12 +214,14 @@ def _report_creation(
     the commands that are printed.
     """
     if job is not None and job.status.phase in _WILL_NOT_RUN:
+        if request.dry_run and job.status.plan_hash is not None:
+            print_plan(job)
         why = add_flag_names(describe_after_phase(job))
         print_note(f"{request.name} was created, but {_WILL_NOT_RUN[job.status.phase]}: {why}")
         print_retry_note(job, place)
         return 1
     there = f"{request.name} {place}"
-    is_unchecked = not has_warned and (job is None or find_condition(job, ConditionType.READY) is None)
+    is_unchecked = not has_warned and (job is None or not has_verdict(job))
     if is_unchecked and trial is not None and trial.status.phase in _WILL_NOT_RUN:
         why = add_flag_names(describe_after_phase(trial))
         return print_note(
@@ -253,6 +234,8 @@ def _report_creation(
         return 0
     if job is not None:
         warn_if_missing(job)
+    if job is not None and job.spec.mode is Mode.COPY:  # the warnings of other modes came from their dry runs
+        print_warnings(map(add_flag_names, list_plan_warnings(job)))
     doubt = " The operator may still refuse it." if is_unchecked else ""
     typer.echo(f"{request.name}: created.{doubt} To follow its progress, run kubectl sluice replay watch {there}")
     return 0
@@ -281,16 +264,15 @@ def _validated_body(request: ReplayFlags) -> dict[str, Any]:
         fail(str(error))
 
 
-def _ambiguous_bounds(request: ReplayFlags) -> Iterator[tuple[str, int, str]]:
-    """Flag, number and time of each bound that is a bare number, and could be an epoch time."""
-    for flag, text in (("--from", request.start), ("--to", request.end)):
-        if (offset := parse_bare_number(text)) is not None and (time := guess_time(offset)) is not None:
-            yield flag, offset, format_rfc3339(time)
+def _find_ambiguous_goal(request: ReplayFlags) -> tuple[int, str] | None:
+    """Number and time of a Rewind's goal, if it is a bare number that could be a time.
 
-
-def _with_bounds(request: ReplayFlags, answers: Mapping[str, str]) -> ReplayFlags:
-    """The request with ``--from`` and ``--to`` replaced by ``answers``, by flag."""
-    return replace(request, start=answers.get("--from", request.start), end=answers.get("--to", request.end))
+    In other modes, the operator refuses such a number unless a partition has reached it.
+    """
+    offset = parse_bare_number(request.end) if request.rewind is not None else None
+    if offset is None or (time := guess_time(offset)) is None:
+        return None
+    return offset, format_rfc3339(time)
 
 
 def _print_bound_times(request: ReplayFlags, body: Mapping[str, Any]) -> None:

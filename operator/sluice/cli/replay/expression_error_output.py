@@ -10,6 +10,7 @@ from sluice.api.replay_range import From
 from sluice.api.replay_selection import Selection
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.usage_errors_and_suggestions import list_place_flags
+from sluice.plan.browse.hex_notation import format_hex
 from sluice.plan.browse.shell_quoting import join_for_shell
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.expression_report import describe_example
@@ -68,14 +69,26 @@ def _format_search_command(job: ReplayJob, topic: str, selection: list[tuple[str
     flags += [("--partition", str(number)) for number in job.spec.source.range.partitions]
     flags += selection
     words = ["kubectl", "sluice", "topic", "search", topic]
-    for flag, value in flags:
+    is_hex = ("--key", "") in flags  # only hexadecimal notation can express the empty key
+    for flag, text in flags:
+        value = _write_for_hex(flag, text) if is_hex else text
         words += [f"{flag}={value}"] if value.startswith("-") else [flag, value]
+    if is_hex:
+        words.append("--hex")
     if job.spec.exclude_replayed:
         words.append("--exclude-replayed")
     if job.spec.source.range.read_to_end:
         words.append("--read-to-end")
     words += ["--unevaluated", "All", *list_place_flags(job.namespace, context)]
     return join_for_shell(words)
+
+
+def _write_for_hex(flag: str, text: str) -> str:
+    """The value that keeps the meaning of a flag in a command with ``--hex``."""
+    name, _, value = text.partition("=")
+    if flag == "--header" and value.startswith("0x"):
+        return f"{name}={format_hex(value.encode())}"
+    return format_hex(text.encode()) if flag == "--key" else text
 
 
 def _has_source_schema(plan: ReplayPlan) -> bool:

@@ -10,7 +10,7 @@ import typer
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import ReplayJob, find_condition
-from sluice.api.replay import ENDED
+from sluice.api.replay import ENDED, ReplayPhase
 from sluice.api.replay_estimate import MigratedRecord, ReplayEstimate
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_target import TargetSchema
@@ -23,12 +23,13 @@ from sluice.kube.client import Kube
 from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.description.replay import describe_replay
 from sluice.plan.replay.expression_report import describe_problems, selects_unevaluated
+from sluice.plan.replay.planning.refusal import list_unaccepted
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
 from sluice.plan.warnings.stored_warnings import (
     read_warnings,
 )
-from sluice.plan.warnings.warning_codes import list_texts
+from sluice.plan.warnings.warning_codes import ReplayWarning, list_texts
 
 _START_SECONDS: Final = 20
 """Overhead of a replay before and after its workers copy: pods start, and the operator checks them at intervals."""
@@ -49,8 +50,8 @@ def run_plan(
     ``records`` is True for ``--records`` and False for ``--no-records``. If it is None, records are read when ``user``
     or ``config`` is given, and for the text output of a dry run whose status has no examples.
 
-    The exit code is 1 if there is no plan yet, 2 if records are requested for a replay that doesn't migrate, and 3 if
-    requested records can't be shown.
+    The exit code is 1 if there is no plan or the replay is refused, 2 if records are requested for a replay that
+    doesn't migrate, and 3 if requested records can't be shown.
     """
     job = _read(name, namespace, context)
     status = job.status
@@ -69,6 +70,8 @@ def run_plan(
         code = _print_plan_data(job, migrated, output)
     elif migrated:
         print_lines(*migrated_lines(migrated))
+    if status.phase is ReplayPhase.REFUSED and status.plan_hash is not None:
+        return print_note(f"{name} was refused: {add_flag_names(describe_after_phase(job))}", 1)
     has_read_nothing = migrated == []  # None means that no records were to be read
     return INCOMPLETE if are_records_requested and has_read_nothing else code
 
@@ -130,8 +133,21 @@ def _print_table(table: str) -> None:
 
 def list_plan_warnings(job: ReplayJob) -> list[str]:
     """The warnings of a replay's plan, whatever its mode, the heaviest first; empty while it has no plan."""
+    return list_texts(read_plan_warnings(job))
+
+
+def read_plan_warnings(job: ReplayJob) -> list[ReplayWarning]:
+    """The warnings of a replay's plan, without those that its refusal already contains."""
     plan = job.status.rewind or job.status.plan
-    return list_texts(read_warnings(plan)) if plan else []
+    in_refusal = list_refusing_warnings(job)
+    return [warning for warning in read_warnings(plan) if warning not in in_refusal] if plan else []
+
+
+def list_refusing_warnings(job: ReplayJob) -> list[ReplayWarning]:
+    """The risks for which a dry run was refused; empty for any other ReplayJob."""
+    if not job.spec.dry_run or job.status.phase is not ReplayPhase.REFUSED or job.status.plan is None:
+        return []
+    return list_unaccepted(job.spec, read_warnings(job.status.plan))
 
 
 def describe_ready(job: ReplayJob) -> str:

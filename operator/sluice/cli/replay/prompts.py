@@ -1,4 +1,4 @@
-"""Prompts before a replay is created: is a number an offset or a time, and may records be skipped or sent twice?
+"""Prompts before a Rewind or a Redrive: is a number an offset or a time, and may records be skipped or sent twice?
 
 Offsets are in Kafka, which this command may not reach. The operator reaches it: a dry run, created and deleted here,
 shows what a replay would do.
@@ -7,7 +7,7 @@ shows what a replay would do.
 import asyncio
 import secrets
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 import typer
@@ -21,7 +21,6 @@ from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.cli.kubernetes import get_resource
 from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import describe_ready, format_plan, list_plan_warnings
-from sluice.cli.replay.watch import is_finished_dry_run
 from sluice.cli.usage_errors_and_suggestions import fail, is_interactive
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
@@ -34,9 +33,7 @@ from sluice.plan.warnings.warning_codes import list_texts
 
 KIND: Final = "ReplayJob"
 _PLAN_SECONDS: Final = 20.0
-"""Timeout for a dry run's plan."""
-_FIRST_LOOK_SECONDS: Final = 3.0
-"""Timeout for the operator's first condition on a new replay."""
+"""Timeout for a plan or a refusal. The operator delays a refusal briefly if a Topic's change could solve it."""
 _POLL_SECONDS: Final = 0.5
 _MISSING: Final = (Reason.TOPIC_NOT_FOUND, Reason.CLUSTER_NOT_FOUND, Reason.ARCHIVE_NOT_FOUND)
 _TTL_SECONDS: Final = 60
@@ -54,11 +51,11 @@ _DRY_RUN_FIELDS: Final = (
 )
 
 
-async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = False, waits: bool = True) -> ReplayJob:
+async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = False) -> ReplayJob:
     """Create a dry run of the manifest ``body``, wait for its plan or refusal, delete it, and return its last state.
 
     With ``whole``, the dry run has the complete spec. Otherwise it has only the fields that decide the range, and
-    accepts reordering. If ``waits`` is false, a missing topic, cluster or archive ends the wait immediately.
+    accepts reordering.
     """
     name = f"{body['metadata']['name'][:40].rstrip('.-')}-look-{secrets.token_hex(3)}"
     annotations = {DRY_RUN_OF: body["metadata"]["name"]}
@@ -74,7 +71,7 @@ async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = Fal
         until = time.monotonic() + _PLAN_SECONDS
         while True:
             job: ReplayJob = await get_resource(kube, KIND, metadata["namespace"], name)
-            if _has_dry_run_result(job, waits=waits) or time.monotonic() > until:
+            if _has_plan_or_obstacle(job) or time.monotonic() > until:
                 return job
             await asyncio.sleep(_POLL_SECONDS)
     finally:
@@ -87,40 +84,31 @@ async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = Fal
             )
 
 
-def _has_dry_run_result(job: ReplayJob, *, waits: bool) -> bool:
-    """Whether a dry run has its plan, or shows why it won't have one soon. ``waits`` is as for `plan_dry_run`."""
-    if is_finished_dry_run(job) or job.status.phase in ENDED or has_true_condition(job, ConditionType.STALLED):
+def _has_plan_or_obstacle(job: ReplayJob) -> bool:
+    """Whether a replay has its plan, or shows why it won't have one soon."""
+    if job.status.plan_hash is not None or job.status.phase in ENDED or has_true_condition(job, ConditionType.STALLED):
         return True
     ready = find_condition(job, ConditionType.READY)
-    if ready is not None and ready.reason == Reason.WAITING_FOR_REPLAY:
-        return True
-    return not waits and _describe_missing(job) is not None
+    return ready is not None and ready.reason == Reason.WAITING_FOR_REPLAY
 
 
 async def has_offset(kube: Kube, body: Mapping[str, Any], offset: int) -> bool:
-    """Whether a partition of the replay has reached this offset, by a dry run; False also if that isn't known."""
-    spec = dict(body["spec"])
-    if spec.get("mode") == Mode.REWIND:
-        spec["rewind"] = {**spec["rewind"], "to": {"offset": offset}, "onlyBack": False, "onlyForward": False}
-    else:
-        # From there to the end: a plan with anything in it shows that a partition reaches beyond the offset.
-        spec["source"] = {**spec["source"], "range": {"from": {"offset": offset}}}
-    status = (await plan_dry_run(kube, {**body, "spec": spec})).status
-    if status.rewind is not None:
-        return any(position.to >= offset for position in status.rewind.positions)
-    return status.plan is not None and status.plan.offsets > 0
+    """Whether a partition of the Rewind has reached this offset, by a dry run; False also if that isn't known."""
+    rewind = {**body["spec"]["rewind"], "to": {"offset": offset}, "onlyBack": False, "onlyForward": False}
+    plan = (await plan_dry_run(kube, {**body, "spec": {**body["spec"], "rewind": rewind}})).status.rewind
+    return plan is not None and any(position.to >= offset for position in plan.positions)
 
 
-def ask_offset_or_time(flag: str, number: int, meant: str) -> str:
-    """Ask the user whether a number is an offset or the time ``meant``; return the answer as an unambiguous bound.
+def ask_offset_or_time(number: int, meant: str) -> str:
+    """Ask the user whether ``--to`` is an offset or the time ``meant``; return the answer as an unambiguous bound.
 
     Raises:
         typer.Exit: there is nobody to ask.
     """
     offset = f"{OFFSET}{number}"
-    typer.echo(f"{flag} {number} doesn't match a known offset, and may be the time {meant}", err=True)
+    typer.echo(f"--to {number} doesn't match a known offset, and may be the time {meant}", err=True)
     if not is_interactive():
-        fail(f"use {flag} {meant} if you mean the time, or {flag} {offset} if you mean the offset", 2)
+        fail(f"use --to {meant} if you mean the time, or --to {offset} if you mean the offset", 2)
     return meant if typer.confirm(f"Did you mean the time {meant}?", default=None, err=True) else offset
 
 
@@ -128,29 +116,21 @@ async def try_before_creating(kube: Kube, body: Mapping[str, Any], *, has_warned
     """Run the manifest ``body`` as a dry run for `may_create` to judge. Returns None if no dry run is needed.
 
     A Redrive and a Rewind that may skip records always need one, because its result can prevent their creation. Other
-    replays get one only in a terminal, and not if the caller prints the warnings itself (``has_warned``).
+    Rewinds get one only in a terminal, and not if the caller prints the warnings itself (``has_warned``).
     """
     spec = body["spec"]
     may_ask = may_skip_records(spec) or spec.get("mode") == Mode.REDRIVE
-    if not (may_ask or (is_interactive() and not has_warned)):
-        return None
-    is_copy = spec.get("mode", Mode.COPY) == Mode.COPY
-    return await plan_dry_run(kube, body, whole=is_copy, waits=not is_copy)
+    shows_warnings = spec.get("mode") == Mode.REWIND and is_interactive() and not has_warned
+    return await plan_dry_run(kube, body) if may_ask or shows_warnings else None
 
 
 def may_create(job: ReplayJob, body: Mapping[str, Any], *, has_warned: bool) -> bool:
     """Return whether to create the manifest ``body``, given its dry run ``job``.
 
-    The user is asked if something is missing, or if records would be skipped or sent twice. The dry run's other
-    warnings are printed, unless the caller does that (``has_warned``).
+    The user is asked if records would be skipped or sent twice. The dry run's other warnings are printed, unless the
+    caller does that (``has_warned``).
     """
-    may_skip = may_skip_records(body["spec"])
-    is_redrive = job.spec.mode is Mode.REDRIVE
-    is_copy = job.spec.mode is Mode.COPY
-    if is_copy and (missing := _describe_missing(job)) is not None:
-        print_warnings([missing])
-        return typer.confirm("Create the replay anyway, and let it wait?", err=True)
-    if may_skip and _is_skipping(job):
+    if may_skip_records(body["spec"]) and _is_skipping(job):
         return _confirm_skips(job, body)  # which shows the whole plan
     if not has_warned:
         # Repeated records are printed with the question about them, and other targets by `print_other_targets`.
@@ -160,19 +140,14 @@ def may_create(job: ReplayJob, body: Mapping[str, Any], *, has_warned: bool) -> 
         print_warnings(
             add_flag_names(warning) for warning in list_plan_warnings(job) if warning not in printed_elsewhere
         )
-    return _confirm_dead_letters(job, body) if is_redrive else _confirm_repeats(job, body)
+    return job.spec.mode is not Mode.REDRIVE or _confirm_dead_letters(job, body)
 
 
-async def read_first_verdict(kube: Kube, body: Mapping[str, Any], *, expects_refusal: bool) -> ReplayJob | None:
-    """A new replay after the operator's first look at it, or as it is after a short wait; None if it can't be read.
-
-    ``expects_refusal``: its dry run was refused, so the verdict is worth a longer wait. So is the plan of a replay that
-    is itself a dry run.
-    """
+async def read_first_verdict(kube: Kube, body: Mapping[str, Any]) -> ReplayJob | None:
+    """A new replay once the operator has judged it, or as it is after a timeout; None if it can't be read."""
     namespace = body["metadata"]["namespace"]
     name = body["metadata"]["name"]
-    is_dry_run = body["spec"].get("dryRun", False)
-    until = time.monotonic() + (_PLAN_SECONDS if expects_refusal or is_dry_run else _FIRST_LOOK_SECONDS)
+    until = time.monotonic() + _PLAN_SECONDS
     while True:
         try:
             found = await kube.get(body["apiVersion"], KIND, namespace, name)
@@ -180,15 +155,16 @@ async def read_first_verdict(kube: Kube, body: Mapping[str, Any], *, expects_ref
             print_warnings([f"{name} was created, but can't be read back to check whether it can start: {error}"])
             return None
         job: ReplayJob | None = parse(found) if found else None
-        if job is None or _has_verdict(job) or time.monotonic() > until:
+        if job is None or has_verdict(job) or time.monotonic() > until:
             return job
         await asyncio.sleep(_POLL_SECONDS)
 
 
-def _has_verdict(job: ReplayJob) -> bool:
-    if job.spec.dry_run:
-        return _has_dry_run_result(job, waits=False)
-    return find_condition(job, ConditionType.READY) is not None
+def has_verdict(job: ReplayJob) -> bool:
+    """Whether the operator has planned or refused a new replay, or has reported what the replay waits for."""
+    if job.spec.mode is Mode.REWIND and not job.spec.dry_run:  # it is planned only after the consumers have stopped
+        return find_condition(job, ConditionType.READY) is not None
+    return _has_plan_or_obstacle(job) or _describe_missing(job) is not None
 
 
 def warn_if_missing(job: ReplayJob) -> bool:
@@ -203,12 +179,6 @@ def _describe_missing(job: ReplayJob) -> str | None:
     """The operator's message on a topic, cluster or archive that doesn't exist, or None."""
     ready = find_condition(job, ConditionType.READY)
     return ready.message if ready is not None and ready.reason in _MISSING else None
-
-
-def confirm_empty_flags(flags: Sequence[str], *, asks: bool) -> bool:
-    """Warn that empty flags leave no record out. If it ``asks`` and there is a terminal, the user has to agree."""
-    print_warnings(f"{flag} is empty, so it is ignored and doesn't filter any records" for flag in flags)
-    return not (flags and asks and is_interactive()) or typer.confirm("Continue without this filter?", err=True)
 
 
 def asks_about_skips(trial: ReplayJob) -> bool:
@@ -308,11 +278,3 @@ def _confirm_dead_letters(job: ReplayJob, body: Mapping[str, Any]) -> bool:
         err=True,
     )
     return False
-
-
-def _confirm_repeats(job: ReplayJob, body: Mapping[str, Any]) -> bool:
-    """Whether to create a copy: only if the user agrees to records that other replays have copied."""
-    lines = find_repeats(job.status.plan) if job.status.plan else []
-    for line in lines:
-        typer.echo(f"{body['metadata']['name']}: {line}", err=True)
-    return not lines or typer.confirm("Create the replay anyway?", err=True)

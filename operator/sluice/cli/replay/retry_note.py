@@ -5,6 +5,7 @@ from typing import Final
 from sluice.api.base import ConditionType
 from sluice.api.objects import ReplayJob, find_condition
 from sluice.api.reasons import Reason
+from sluice.api.replay import ReplayPhase
 from sluice.cli.printing import print_note
 from sluice.cli.replay.flag_names import find_setting_flags
 from sluice.cli.usage_errors_and_suggestions import list_command_flags
@@ -28,8 +29,8 @@ def print_retry_note(job: ReplayJob, place: str) -> None:
     ready = find_condition(job, ConditionType.READY)
     if ready is None or ready.reason not in _MAY_BE_RETRIED or _has_manifest(job):
         return
-    if job.spec.dry_run:
-        note = "to try again, repeat the replay create command with your change, which replaces this dry run"
+    if job.spec.dry_run or job.status.phase is ReplayPhase.REFUSED:
+        note = "to try again, repeat the command that created this ReplayJob with your change, which replaces it"
     else:
         note = (
             "if the message advises applying the ReplayJob again and you have no manifest, run kubectl delete "

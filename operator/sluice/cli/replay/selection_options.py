@@ -6,7 +6,12 @@ import typer
 
 from sluice.api.replay_risks import Risk
 
-Key = Annotated[list[str] | None, typer.Option("--key", help="Select only records with this key. Can be repeated.")]
+Key = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--key", help="Select only records with this key. For the empty key, use --hex --key 0x. Can be repeated."
+    ),
+]
 KeyPrefix = Annotated[
     list[str] | None,
     typer.Option("--key-prefix", help="Select only records whose key starts with this prefix. Can be repeated."),

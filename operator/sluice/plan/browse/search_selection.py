@@ -91,6 +91,8 @@ class SearchSelection:
         Raises:
             ValueError: a flag can't be read, or two flags conflict.
         """
+        if why := self.explain_empty_flag():
+            raise ValueError(why)
         self._check_flag_values()
         self._check_hex_is_used()
         if self.where and self.cel != self.where:
@@ -104,15 +106,20 @@ class SearchSelection:
             select["value"] = {"cel": cel}
         return select
 
+    def explain_empty_flag(self) -> str | None:
+        """The message for a flag without a value, such as ``--where "$FILTER"`` with an unset variable; or None."""
+        for flag, value in self.list_flags():
+            if not value and flag == "--key":
+                return "--key is empty: set it, or leave it out. To select the empty key, use --hex --key 0x"
+            if not value or (self.hex and value == "0x" and flag in ("--key-prefix", "--text")):
+                return f"{flag} is empty: set it, or leave it out"
+        return None
+
     def _check_flag_values(self) -> None:
-        """Raise `ValueError` if a flag's value is empty or isn't valid UTF-8."""
-        if self.text is not None and (not self.text or _SURROGATE.search(self.text)):
-            raise ValueError("--text is empty, or isn't UTF-8: specify the text to search for in record values")
+        """Raise `ValueError` if a flag's value isn't valid UTF-8, or a header has no name."""
         for flag, value in self.list_flags():
             if _SURROGATE.search(value):
                 raise ValueError(f"{flag} isn't valid UTF-8, which is required because it is compared as text")
-            if not value and flag != "--key":
-                raise ValueError(f"{flag} is empty: set it, or leave it out")
             if flag == "--header" and value.startswith("="):
                 raise ValueError(f"{flag} has no name: set it, or leave it out")
 

@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { planFacts, planWarnings } from "./plan.js";
 import { replayAddress } from "./replays.js";
 import { changing, remember, send } from "./state.js";
-import { button, copyButton, failure, notes, visibleLines } from "./widgets.js";
+import { button, checkbox, copyButton, failure, notes, visibleLines } from "./widgets.js";
 
 /** A name for a ReplayJob, from `stem` and the present time. */
 export function suggestName(stem) {
@@ -17,33 +17,50 @@ export function suggestName(stem) {
  * A submitted form is planned when it is drawn next, so with all that was typed, and not before it is `ready`.
  * `submit` plans it without a press of its button. Forms of one view with the same path differ in their `owner`.
  * A plan can have `amended` fields, which replace those of the request and its manifest.
+ * `accept` lists the risks that the person has accepted for exactly this request.
  */
 export function planner(path, request, { ready = true, submit = false, owner = "" } = {}) {
   const state = remember(`planner ${path} ${owner}`, {});
   if (state.request !== JSON.stringify(request)) {
-    Object.assign(state, { request: JSON.stringify(request), manifest: {}, plan: {}, start: {}, agreed: false });
+    Object.assign(state,
+      { request: JSON.stringify(request), manifest: {}, plan: {}, start: {}, agreed: false, accept: [] });
   }
+  const form = { ...request, accept: state.accept };
   if (submit) state.submitted = true;
   if (state.submitted && ready) {
     const [manifest, plan] = [{}, {}];
     Object.assign(state, { submitted: false, manifest, plan, start: {}, agreed: false });
-    send(manifest, `${path}manifest`, request)
-      .then(() => manifest.data && send(plan, `${path}plan`, { ...request, ...manifest.data }));
+    send(manifest, `${path}manifest`, form)
+      .then(() => manifest.data && send(plan, `${path}plan`, { ...form, ...manifest.data }));
   }
   state.onsubmit = changing((event) => (event.preventDefault(), (state.submitted = !state.plan.busy)));
+  state.setAccepted = (risk, isAccepted) => {
+    state.accept = isAccepted ? [...state.accept, risk] : state.accept.filter((other) => other !== risk);
+    state.submitted = true;
+  };
   state.begin = async () => {
     const { start, manifest, plan } = state;
-    await send(start, `${path}start`, { ...request, ...manifest.data, ...plan.data?.amended });
+    await send(start, `${path}start`, { ...form, ...manifest.data, ...plan.data?.amended });
     if (start.data) location.hash = replayAddress(start.data);
   };
   return state;
+}
+
+/** A box for each risk that refuses the plan or is accepted. Changing one plans the replay again. */
+function riskBoxes({ plan, accept, setAccepted }) {
+  const risks = [...new Set([...accept, ...(plan.data?.risks ?? [])])].sort();
+  const box = (risk) =>
+    h("div", { key: risk }, checkbox(`Accept the risk ${risk}`, accept.includes(risk), (on) => setAccepted(risk, on)));
+  return risks.length > 0 && h(".stack.tight", { key: "risks", role: "group", "aria-label": "Risks" }, risks.map(box));
 }
 
 /**
  * The outcome of a planner. `figures` draws its plan, `caveat` stands above the buttons, and `off` holds the start.
  * Without a `label` for its button, there is nothing to start.
  */
-export function plannerOutcome({ submitted, manifest, plan, start, begin }, label, { figures, caveat, off }) {
+export function plannerOutcome(steps, label, { figures, caveat, off }) {
+  const { submitted, manifest, plan, start, begin } = steps;
+  const refusal = plan.data?.refusal && { message: `Refused: ${plan.data.refusal}` };
   const isPlanning = submitted || manifest.busy || plan.busy;
   const shownManifest = label && (plan.data?.amended ?? manifest.data)?.manifest;
   const errors = [manifest, plan, start].map(({ error }) => error);
@@ -51,7 +68,8 @@ export function plannerOutcome({ submitted, manifest, plan, start, begin }, labe
   return h(".outcome",
     h(".stack.tight",
       isPlanning && h("p.loading.soft", { role: "status" }, "The operator is planning a dry run…"),
-      errors.map(failure),
+      [...errors, refusal].map(failure),
+      riskBoxes(steps),
       plan.data && [
         figures(plan.data),
         label && h("details", h("summary", `Plan ${plan.data.planHash} in full`),
@@ -62,7 +80,7 @@ export function plannerOutcome({ submitted, manifest, plan, start, begin }, labe
       shownManifest && [
         caveat,
         h(".row",
-          plan.data && button(label, begin, { class: "primary", off: off || start.busy }),
+          plan.data && !refusal && button(label, begin, { class: "primary", off: off || start.busy }),
           copyButton("Copy manifest", shownManifest)),
       ]),
     shownManifest &&
