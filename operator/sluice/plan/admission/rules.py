@@ -240,9 +240,11 @@ def _check_replay(body: Body, old_body: Body | None, spec: ReplayJobSpec) -> lis
     ranges = [part.source.range for part in spec.parts if part.source_ is not None]
     has_new_source = old_body is None and bool(ranges)
     has_new_selection = old_body is None or old_body.get("spec", {}).get("select") != body["spec"].get("select")
-    found = []
+    found: list[str | None] = []
     if has_new_source:
         found.append(redrive.explain_internal_source(spec))
+    if old_body is None:
+        found += selection.explain_empty_lists(body["spec"])
     bad_selection = selection.explain_bad_selection(spec, is_new=has_new_selection)
     found.append(bad_selection or schema_conversion.explain_invalid_migration(spec))
     if has_new_source:

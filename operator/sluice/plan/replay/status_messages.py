@@ -3,7 +3,7 @@
 Steps only return them. `sluice.engine.replay.status` turns each into the status, an Event and metrics.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from enum import Enum, auto
@@ -35,7 +35,7 @@ from sluice.plan.replay.planning.redrive import (
 )
 from sluice.plan.replay.planning.redrive_start_offsets import name_takers
 from sluice.plan.replay.suspend_resume_cancel import describe_revocation, wanted_state
-from sluice.plan.text import format_count, join_sentences
+from sluice.plan.text import format_count, join_sentences, name_items
 from sluice.plan.times import format_rfc3339, format_time, to_utc
 
 IDLE_SECONDS: Final = 60.0
@@ -230,7 +230,8 @@ def report_end(
 def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress) -> ReplayReport:
     """Report that all of the plan is in the target."""
     goal, began = describe_written_targets(job.spec), _describe_break_glass(job)
-    message = describe_outcome(goal, plan, measured, began, included=selects_unevaluated(job.spec))
+    included = selects_unevaluated(job.spec)
+    message = describe_outcome(goal, plan, measured, began, included=included, accepted=job.spec.accept or ())
     report = report_end(ReplayPhase.COMPLETED, Reason.COMPLETED, message, plan=plan, progress=measured)
     return replace(report, planned=describe_plan(job, plan))
 
@@ -353,14 +354,21 @@ def _how_far(plan: ReplayPlan, measured: ReplayProgress | None) -> str:
 
 
 def describe_outcome(
-    goal: str, plan: ReplayPlan, measured: ReplayProgress, began: str = "", *, included: bool = False
+    goal: str,
+    plan: ReplayPlan,
+    measured: ReplayProgress,
+    began: str = "",
+    *,
+    included: bool = False,
+    accepted: Sequence[str] = (),
 ) -> str:
     """The message of a completed replay; ``goal`` names its targets, ``began`` is a clause on a break-glass.
 
     The first words give the verdict, because people often read no further. A replay has succeeded if the target has
     all that the spec asks for; records that the spec itself excludes are no shortfall.
 
-    ``included``: the replay has selected the records for which its expression can't be evaluated.
+    ``included``: the replay has selected the records for which its expression can't be evaluated. ``accepted`` is
+    ``spec.accept``.
     """
     repeats = describe_repeats(plan, measured.present)
     once = ""
@@ -375,12 +383,18 @@ def describe_outcome(
     clauses = [*shortfalls, describe_curtailed_range(plan)]
     if measured.records:
         clauses = [describe_short_retention(plan), *clauses, repeats]  # losses before repeats, as in the plan
-    warnings = list(filter(None, [*clauses, describe_unrecorded(measured)]))
+    warnings = list(filter(None, [*clauses, describe_unrecorded(measured), _describe_risks(plan, accepted)]))
     notes = [why_none, *excluded, describe_empty_topics(plan), name_takers(plan), _describe_sampled_end(plan)]
     verdict = "succeeded" if measured.records else "completed"
     if warnings:
         verdict = "completed with warnings"
     return "; ".join([f"the replay {verdict}: {copied}", *warnings, *filter(None, notes)])
+
+
+def _describe_risks(plan: ReplayPlan, accepted: Sequence[str]) -> str | None:
+    """A clause on those of the accepted risks that the plan has."""
+    taken = [code for code in accepted if code in (plan.warning_codes or ())]
+    return f"it ran with the accepted {name_items('risk', taken)} (see status.plan.warnings)" if taken else None
 
 
 def _describe_excluded(plan: ReplayPlan, measured: ReplayProgress, included: bool) -> Iterator[str]:

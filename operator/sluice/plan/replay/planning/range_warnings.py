@@ -210,10 +210,7 @@ def shortfall_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, ra
     undated = [number for number, partition in partitions.items() if partition.has_undated]
     if undated and not any(warning.code is WarningCode.EMPTY_UNDATED_RANGE for warning in warnings):
         warnings.append(warn_of_undated_range(_name_partitions(undated)))
-    # Several partitions can give the same warning, which is reported once.
-    warnings += dict.fromkeys(
-        warning for number, bounds in asked.items() for warning in _find_times_as_offsets(bounds, partitions[number])
-    )
+    warnings += _find_times_as_offsets(asked, partitions)
     return warnings + _find_far_ends(asked, observed, ranges)
 
 
@@ -357,18 +354,27 @@ def _guess_seconds(first_ms: int | None) -> str:
     )
 
 
-def _find_times_as_offsets(asked: AskedBounds, partition: SourcePartition) -> Iterator[ReplayWarning]:
-    for bound, offset in (("from", None if asked.waiting else asked.from_offset), ("to", asked.to_offset)):
-        if offset is not None and offset > partition.latest and (time := guess_time(offset)) is not None:
+def _find_times_as_offsets(
+    asked: Mapping[int, AskedBounds], partitions: Mapping[int, SourcePartition]
+) -> Iterator[ReplayWarning]:
+    """Warnings about offsets that would be plausible times, and that none of their partitions has reached."""
+    highest: dict[tuple[str, int], int] = {}
+    for number, bounds in asked.items():
+        for bound, offset in (("from", None if bounds.waiting else bounds.from_offset), ("to", bounds.to_offset)):
+            if offset is not None:
+                highest[bound, offset] = max(highest.get((bound, offset), 0), partitions[number].latest)
+    for (bound, offset), latest in highest.items():
+        if offset > latest and (time := guess_time(offset)) is not None:
             yield warn_of_time_as_offset(bound, offset, time)
 
 
 @warning_sentence(WarningCode.OFFSET_LOOKS_LIKE_TIME)
 def warn_of_time_as_offset(bound: str, offset: int, time: datetime) -> str:
     """The offset of the ``bound`` (from or to) doesn't exist, and would be a plausible time."""
+    effect = "copies nothing" if bound == "from" else "copies up to the newest record"
     return (
-        f"there is no offset {offset} yet (spec.source.range.{bound}.offset). If you meant a time, set {bound}.time "
-        f"to {format_rfc3339(time)}"
+        f"there is no offset {offset} yet, so the replay {effect}. If you meant a time, set "
+        f"spec.source.range.{bound}.time to {format_rfc3339(time)}"
     )
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
+from sluice.api.body import Body
 from sluice.api.choices import Framing, SchemaFormat
 from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER
 from sluice.api.replay_selection import SkipPresentBy
@@ -106,6 +107,24 @@ def explain_bad_selection(spec: ReplayJobSpec, *, is_new: bool = False) -> str |
         if mistake and is_new:
             return f"spec.select.value.cel isn't a valid CEL expression: {mistake}; correct it"
     return None
+
+
+def explain_empty_lists(spec: Body) -> Iterator[str]:
+    """The reasons to reject a new ReplayJob whose filters are empty lists, as a template with no items renders them.
+
+    Stored objects may contain such lists, so the CRD allows them.
+    """
+    source, rewind = spec.get("source") or {}, spec.get("rewind") or {}
+    lists = {
+        "select.headers": [(spec.get("select") or {}).get("headers")],
+        "source.range.partitions": [(source.get("range") or {}).get("partitions")],
+        "source.topics[].partitions": [topic.get("partitions") for topic in source.get("topics") or ()],
+        "rewind.topics": [rewind.get("topics")],
+        "rewind.topics[].partitions": [topic.get("partitions") for topic in rewind.get("topics") or ()],
+    }
+    for field, values in lists.items():
+        if [] in values:
+            yield f"spec.{field} is an empty list, which would leave nothing out: add entries, or remove the field"
 
 
 def warn_of_no_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> list[ReplayWarning]:
