@@ -5,7 +5,7 @@ from typing import Annotated, Final
 
 from pydantic import AfterValidator, Field
 
-from sluice.api.base import Model, Timestamp, cel, omit_default, pattern_message, rules
+from sluice.api.base import Model, Timestamp, cel, pattern_message, rules
 from sluice.api.duration import DURATION, UNITS, convert_to_days, is_duration_in_cel, length_in_cel
 from sluice.api.group_snapshots import GroupSnapshotAt
 
@@ -115,7 +115,13 @@ class End(Model):
     time: Timestamp | None = Field(
         default=None, description="End time. The range includes records with a timestamp before this time."
     )
-    at: To | None = Field(default=None, description="`Latest` is the last stable offset when the plan is made.")
+    at: To | None = Field(
+        default=None,
+        description=(
+            "`Latest` is the end of the partition when the plan is made. A Copy waits for transactions that are open "
+            "at that time. A Redrive or a dismissal ends before them, at the last stable offset."
+        ),
+    )
     ago: Ago | None = Field(
         default=None,
         description="End time, given as an age such as `1h`. The range includes records that are older than this when "
@@ -178,18 +184,17 @@ class Range(Model):
         default=3600,
         ge=0,
         description=(
-            "For a range that ends at a time, how many seconds past the end Sluice keeps reading, to catch records "
-            "that arrived late. Sluice reads each partition at least up to the first record that is this much later "
-            "than the end. Records outside the range aren't copied."
+            "With `readToEnd: false`, how many seconds past the range's end time Sluice keeps reading, to catch "
+            "records that arrived late. Sluice reads each partition at least up to the first record that is this much "
+            "later than the end. Records outside the range aren't copied."
         ),
     )
-    read_to_end: bool = Field(
-        default=False,
-        json_schema_extra=omit_default(),
+    read_to_end: bool | None = Field(
+        default=None,
         description=(
-            "Applies only to a range that ends at a time. If true, Sluice reads each partition to its end (the last "
-            "stable offset when the plan is made), and copies only the records in the range. If false, Sluice stops "
-            "reading a partition once it finds only records that are later than the range. `unreadFrom` in "
-            "`status.plan.partitions` is then the offset at which it stops."
+            "Applies only to a range that ends at a time. By default, Sluice reads each partition to its end, and "
+            "copies only the records in the range. If false, Sluice stops reading a partition once samples show only "
+            "records that are later than the range, which is faster but can miss records that arrived late. "
+            "`unreadFrom` in `status.plan.partitions` is then the offset at which it stops."
         ),
     )

@@ -7,3 +7,9 @@ class Risk(StrEnum):
     """The code of a plan's warning that refuses the replay, unless the ReplayJob accepts it."""
 
     OFFSET_LOOKS_LIKE_TIME = "OffsetLooksLikeTime"
+    START_DELETED = "StartDeleted"
+    UNDATED_RECORDS = "UndatedRecords"
+    EMPTY_UNDATED_RANGE = "EmptyUndatedRange"
+    END_NOT_REACHED = "EndNotReached"
+    OTHER_TOPIC_UNREAD = "OtherTopicUnread"
+    TOMBSTONES_MISSING = "TombstonesMissing"

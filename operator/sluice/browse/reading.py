@@ -15,6 +15,7 @@ from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.record_errors import CorruptBatchError, DeniedError, DoubtError, MissingPermissionError
 from sluice.kafka.records.batch import RecordBatch, split_batches
 from sluice.kafka.records.committed import walk_batches
+from sluice.kafka.records.compiled import has_no_record_before
 from sluice.kafka.records.records import each_record, headers_of, key_and_value
 from sluice.kafka.wire.brokers import BrokerConnections, raise_session_error
 from sluice.kafka.wire.fetch_loop import (
@@ -124,7 +125,7 @@ async def resolve_range(
     partitions: Collection[int] | None = None,
     *,
     namespace: str | None = None,
-    read_to_end: bool = False,
+    read_to_end: bool = True,
 ) -> ResolvedRange:
     """The range that a replay with this ``--from`` and ``--to`` would have now; snapshots are of ``namespace``.
 
@@ -327,6 +328,7 @@ async def read_records(
             records = (
                 build_record(number, *record)
                 for batch in batches
+                if to_ms is None or not has_no_record_before(batch, to_ms, f"partition {number}")
                 for record in each_record(batch)
                 if start <= record.offset < end
                 and (from_ms is None or record.timestamp >= from_ms)

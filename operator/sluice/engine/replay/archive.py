@@ -314,7 +314,9 @@ async def explain_large_scan(context: Context, job: ReplayJob, plan: ReplayPlan)
     try:
         await require_one_grant(await _open_planned(context, job, plan.archive), wanted.ranges)
     except GrantTooLargeError as error:
-        return f"with spec.select.latestPerKey, {error}"
+        by_time = plan.to_time is not None and job.spec.source.range.read_to_end is not False
+        shorter = ". A range by time is read to the end of the partitions, unless you set readToEnd to false"
+        return f"with spec.select.latestPerKey, {error}{shorter if by_time else ''}"
     return None
 
 

@@ -46,3 +46,15 @@ def earliest_timestamp(batch: RecordBatch) -> int | None:
     if span is None or batch.base_timestamp + span[1] > batch.max_timestamp:
         return None
     return batch.base_timestamp + span[0]
+
+
+def has_no_record_before(batch: RecordBatch, time_ms: int, where: str) -> bool:
+    """Whether all records of a batch are known to be dated at or after a time. No header has the earliest timestamp.
+
+    Raises `CorruptBatchError`.
+    """
+    if batch.base_timestamp < time_ms or batch.log_append_time:
+        return False
+    batch.load(where)
+    first = earliest_timestamp(batch)
+    return first is not None and first >= time_ms

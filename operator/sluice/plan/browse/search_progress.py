@@ -149,7 +149,7 @@ def list_replay_flags(resolved: ResolvedRange, selection: SearchSelection, progr
     switches = {
         "--hex": selection.hex,
         "--exclude-replayed": selection.exclude_replayed,
-        "--read-to-end": resolved.read_to_end,
+        "--no-read-to-end": not resolved.read_to_end,
         "--skip-expired": resolved.expired and (resolved.start or "").startswith("snapshot:"),
     }
     words = []

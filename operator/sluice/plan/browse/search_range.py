@@ -20,6 +20,7 @@ class ResolvedRange:
         spans: one for each partition, also if it is empty.
         start: ``--from`` of a replay of this range, with relative times made absolute; None: Earliest.
         end: its ``--to``; None: Latest.
+        read_to_end: whether a range that ends at a time is read to the end of the partitions, to find late records.
         grows: whether a replay that is planned later takes newer records too.
         expired: whether Kafka has deleted the records at which the range was asked to begin.
         undated: whether the range starts at a time, and may lack records that have no timestamp.
@@ -35,7 +36,7 @@ class ResolvedRange:
     to_ms: int | None = None
     start: str | None = None
     end: str | None = None
-    read_to_end: bool = False
+    read_to_end: bool = True
     grows: bool = True
     expired: bool = False
     pinned: bool = False

@@ -42,7 +42,10 @@ def warn_of_deleted_start(start: datetime | int, partitions: str, archive: str |
 @warning_sentence(WarningCode.UNDATED_RECORDS)
 def warn_of_undated_range(partitions: str) -> str:
     """The warning for a copy or a search that starts at a time, and so selects records by their timestamps."""
-    return f"in {partitions}, some records have no timestamp, and a time range doesn't include those records"
+    return (
+        f"in {partitions}, some records have no timestamp, and a time range doesn't include those records. To include "
+        "them, specify the range by offsets"
+    )
 
 
 def warn_of_group_starts(

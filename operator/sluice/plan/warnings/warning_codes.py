@@ -41,23 +41,29 @@ class WarningCode(StrEnum):
 
     # The range.
     START_DELETED = "StartDeleted", Weight.LOSS
+    DELETED_START_SKIPPED = "DeletedStartSkipped", Weight.LOSS
     UNDATED_RECORDS = "UndatedRecords", Weight.LOSS
     END_NOT_REACHED = "EndNotReached", Weight.LOSS
+    END_AFTER_LATEST = "EndAfterLatest", Weight.LOSS
     OPEN_TRANSACTION = "OpenTransaction", Weight.LOSS
     EMPTY_RANGE = "EmptyRange", Weight.LOSS
     EMPTY_UNDATED_RANGE = "EmptyUndatedRange", Weight.LOSS
     OFFSET_LOOKS_LIKE_TIME = "OffsetLooksLikeTime", Weight.LOSS
     LATE_RECORDS_UNREAD = "LateRecordsUnread", Weight.LOSS
     EMPTY_PARTITIONS = "EmptyPartitions", Weight.NOTE
+    OLDER_RECORDS_EXPIRED = "OlderRecordsExpired", Weight.NOTE
+    WAITS_FOR_TRANSACTION = "WaitsForTransaction", Weight.NOTE
     LONG_READ = "LongRead", Weight.NOTE
     SNAPSHOT_CHOSEN = "SnapshotChosen", Weight.NOTE
 
     # Archives and restores.
     ARCHIVE_GAPS = "ArchiveGaps", Weight.LOSS
     OTHER_TOPIC_UNREAD = "OtherTopicUnread", Weight.LOSS
+    OTHER_TOPIC_LEFT_OUT = "OtherTopicLeftOut", Weight.LOSS
     PURGED_RECORDS = "PurgedRecords", Weight.LOSS
     POINTERS_OUTDATED = "PointersOutdated", Weight.LOSS
     TOMBSTONES_MISSING = "TombstonesMissing", Weight.HARM
+    TOMBSTONES_MAY_BE_MISSING = "TombstonesMayBeMissing", Weight.HARM
     COPIED_BEFORE_RESTORE = "CopiedBeforeRestore", Weight.HARM
 
     # The target.

@@ -243,13 +243,19 @@ class PartitionSelection:
             yield part
 
     def _out_of_time(self, batch: RecordBatch) -> bool:
-        """Whether the header alone shows that no record is in time."""
+        """Whether no record is in time. That is decided without opening the batch, and mostly by its header."""
         if self.lists_passed_over:  # the offsets of records that are out of time are listed when the batch is opened
             return False
         if self.from_ms is not None and batch.max_timestamp < self.from_ms:
             return True
-        one_time = batch.records == 1 or batch.log_append_time
-        return self.to_ms is not None and one_time and batch.max_timestamp >= self.to_ms
+        if self.to_ms is None or batch.max_timestamp < self.to_ms:
+            return False
+        if batch.records == 1 or batch.log_append_time:
+            return True
+        from sluice.kafka.records.compiled import has_no_record_before
+
+        # A range by time is read to the end of the partition, so most of its batches may be of this kind.
+        return has_no_record_before(batch, self.to_ms, self.where)
 
     def _whole(self, batch: RecordBatch, position: int) -> bool:
         """Whether the batch goes as it is, which its header shows, and the times of its records."""

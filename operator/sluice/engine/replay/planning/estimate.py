@@ -5,7 +5,7 @@ import contextlib
 import logging
 import sys
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from itertools import accumulate
 from typing import Final
@@ -19,7 +19,9 @@ from sluice.api.replay_validation import Samples
 from sluice.engine.replay.archive import open_source_log
 from sluice.engine.replay.assignment import build_record_rules, build_redrive_rules
 from sluice.engine.replay.clusters import ReplayClusters
+from sluice.engine.replay.planning.archived_log import ArchivedLog
 from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, name_cluster_in_errors
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges
@@ -28,7 +30,7 @@ from sluice.plan.replay.planning import missing_estimate
 from sluice.plan.replay.planning.estimate import estimate_replay, spread_samples
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.redrive import follows_pointers
-from sluice.plan.times import round_to_ms_or_none
+from sluice.plan.times import round_to_ms, round_to_ms_or_none
 from sluice.plan.warnings.warning_codes import ReplayWarning
 from sluice.schema.schema import Schemas
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, DryRunResult
@@ -76,20 +78,21 @@ async def estimate_dry_run(
     if not job.spec.dry_run or not plan.offsets:
         return None, None
     sources = job.spec.sources
-    sampled = _choose_samples(plan)
-    sample_at = [(TopicPartition(part.topic or sources[0], part.partition), offset) for part, offset in sampled]
+    places = {part: TopicPartition(part.topic or sources[0], part.partition) for part in plan.partitions}
     try:
         with name_cluster_in_errors(kafkas.source_label):
             log = await open_source_log(context, kafkas, job, plan)
-            batches = await log.committed_batches_at(sample_at)
+            sampled = await _choose_samples(log, plan, places)
+            batches = await log.committed_batches_at([(places[part], offset) for part, offset, _ in sampled])
     except KafkaRefusedError as error:
         return None, missing_estimate.warn_of_unreadable_source(error.message)
 
     # Several sampled offsets can be in the same batch.
-    samples_per_batch = Counter((part, data) for (part, _), data in zip(sampled, batches, strict=True) if data)
-    trial_batches = [
-        _describe_batch(plan, part, sources[0], data, count) for (part, data), count in samples_per_batch.items()
-    ]
+    weights: Counter[tuple[PartitionRange, bytes]] = Counter()
+    for (part, _, weight), data in zip(sampled, batches, strict=True):
+        if data:
+            weights[part, data] += weight
+    trial_batches = [_describe_batch(plan, part, sources[0], data, weight) for (part, data), weight in weights.items()]
     if not trial_batches:
         return None, missing_estimate.warn_of_no_samples()
 
@@ -108,7 +111,7 @@ async def estimate_dry_run(
         return None, missing_estimate.warn_of_failed_trial()
 
     # A sample without a batch stands for offsets that have no committed records.
-    offsets_with_records = round(plan.offsets * samples_per_batch.total() / len(sampled))
+    offsets_with_records = round(plan.offsets * weights.total() / sum(weight for _, _, weight in sampled))
     return _build_estimate(job.spec, plan, offsets_with_records, trial_result), None
 
 
@@ -120,22 +123,40 @@ def _build_estimate(spec: ReplayJobSpec, plan: ReplayPlan, offsets: int, trial: 
     return estimate.model_copy(update={"migrated": migrated or None})
 
 
-def _choose_samples(plan: ReplayPlan) -> list[tuple[PartitionRange, int]]:
-    """Offsets that are spread evenly over the plan's ranges, each with its range."""
+async def _choose_samples(
+    log: KafkaAdmin | ArchivedLog, plan: ReplayPlan, places: Mapping[PartitionRange, TopicPartition]
+) -> list[tuple[PartitionRange, int, int]]:
+    """Offsets from all over the plan's ranges, each with its range and the number of offsets that it stands for.
+
+    Offsets behind an open transaction can't be read yet. Those after the range's end time are sampled separately: they
+    may be so many that evenly spread samples would miss the few that are copied.
+    """
+    stable = await log.stable_offsets(list(places.values()))
+    to_times = {place: part.to_time or plan.to_time for part, place in places.items()}
+    later = await log.offsets_for_times({place: round_to_ms(time) for place, time in to_times.items() if time})
     gaps = read_gaps(plan)
-    pieces = []
-    for part in plan.partitions:
-        planned = OffsetRanges.between(part.start, part.end) - gaps.get(part.partition, NO_OFFSETS)
-        pieces += [(part, start, end) for start, end in planned]
+    before: dict[PartitionRange, OffsetRanges] = {}
+    after: dict[PartitionRange, OffsetRanges] = {}
+    for part, place in places.items():
+        readable = OffsetRanges.between(part.start, part.end).within(0, stable[place])
+        readable -= gaps.get(part.partition, NO_OFFSETS)
+        first_later = later[place].offset if place in later else None
+        before[part] = readable if first_later is None else readable.within(0, first_later)
+        after[part] = readable - before[part]
+    groups = [group for group in (before, after) if any(group.values())]
+    return [sample for group in groups for sample in _spread(group, _BATCHES // len(groups))]
+
+
+def _spread(offsets: Mapping[PartitionRange, OffsetRanges], count: int) -> list[tuple[PartitionRange, int, int]]:
+    """Up to ``count`` evenly spread offsets, in the form of `_choose_samples`."""
+    pieces = [(part, start, end) for part, ranges in offsets.items() for start, end in ranges]
     sizes = [end - start for _, start, end in pieces]
-    chosen = []
-    for number, distance in spread_samples(sizes, _BATCHES):
-        part, start, _ = pieces[number]
-        chosen.append((part, start + distance))
-    return chosen
+    points = spread_samples(sizes, count)
+    weight = round(sum(sizes) / len(points))
+    return [(pieces[number][0], pieces[number][1] + distance, weight) for number, distance in points]
 
 
-def _describe_batch(plan: ReplayPlan, part: PartitionRange, first_topic: str, data: bytes, hits: int) -> DryRunBatch:
+def _describe_batch(plan: ReplayPlan, part: PartitionRange, first_topic: str, data: bytes, weight: int) -> DryRunBatch:
     from_ms = round_to_ms_or_none(part.from_time or plan.from_time)
     to_ms = round_to_ms_or_none(part.to_time or plan.to_time)
     gaps = (plan.gaps or {}).get(str(part.partition), "")
@@ -146,7 +167,7 @@ def _describe_batch(plan: ReplayPlan, part: PartitionRange, first_topic: str, da
         data=data,
         from_ms=from_ms,
         to_ms=to_ms,
-        met=hits,
+        met=weight,
         start=part.start,
         end=part.end,
         gaps=gaps,

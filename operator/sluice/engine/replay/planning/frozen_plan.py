@@ -163,6 +163,7 @@ async def _observe_sources(
             observation,
             notes=(*observation.notes, *of_expressions, *await warn_of_other_schema(context, part)),
             target_keep_ms=keep_ms,
+            source_keep_ms=trim_delay_ms(observation.source.id, context.index.list("Topic")),
             schemas=schemas,
             boundary=boundary,
             shared_registry=shares_registry(context, job),

@@ -29,6 +29,7 @@ from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
 from sluice.plan.records.offset_at_time import TimeBounds, is_dated
+from sluice.plan.replay.planning.deleted_start import find_deleted_records
 from sluice.plan.replay.planning.frozen_plan import lookup_times, requested_range
 from sluice.plan.replay.planning.plan_input import (
     NO_LIMIT,
@@ -38,10 +39,10 @@ from sluice.plan.replay.planning.plan_input import (
     PlanInput,
     SourcePartition,
     TargetTopic,
+    find_last_end,
     timestamp_limit,
 )
 from sluice.plan.replay.planning.range import AskedBounds, explain_refused_range, partition_numbers, range_snapshots
-from sluice.plan.replay.planning.range_warnings import find_deleted_records
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import remembers_ids
 from sluice.plan.replay.planning.topics import dead_letter_topic
@@ -283,7 +284,8 @@ async def _observe_partitions(
 
     # Timestamps can be out of order, so records have to be read to find where a range by time really ends.
     read_ends = admin.read_range_ends if isinstance(admin, ArchivedLog) else partial(read_range_ends, admin.read_at)
-    range_ends = await read_ends(_list_end_candidates(asked, ends, to_ms, earliest, stable), beside)
+    last_ends = {place: find_last_end(job.spec.mode, stable[place], latest[place]) for place in places}
+    range_ends = await read_ends(_list_end_candidates(asked, ends, to_ms, earliest, last_ends), beside)
     oldest_times = await _find_oldest_times(admin, asked, starts, earliest, from_ms)
 
     # Where all records are older than the start time, read the time of the first one.
@@ -293,6 +295,8 @@ async def _observe_partitions(
     # Where records were deleted, look up the first remaining one. In a compacted log, it may follow the first offset.
     trimmed = [place for place in from_ms if 0 < earliest[place] < (starts[place].offset or 0)]
     first_dated = await admin.offsets_for_times(dict.fromkeys(trimmed, 0)) if trimmed else {}
+    at_first = {place: earliest[place] for place in from_ms if 0 < earliest[place] == starts[place].offset}
+    lost_starts = await _find_lost_starts(admin, at_first, from_ms)
 
     # A lookup by time can't find records that have no timestamp, so search for those separately.
     bounds_at_time = {place: TimeBounds.of(earliest[place], starts[place].offset, stable[place]) for place in from_ms}
@@ -310,9 +314,22 @@ async def _observe_partitions(
             first_dated=first_dated[place].offset if place in first_dated else None,
             future=too_new[place].offset if place in too_new else None,
             has_undated=place in undated,
+            from_time_ms=starts[place].timestamp_ms,
+            has_lost_start=place in lost_starts,
         )
         for place in places
     }
+
+
+async def _find_lost_starts(
+    admin: KafkaAdmin | ArchivedLog, earliest: Mapping[TopicPartition, int], from_ms: Mapping[TopicPartition, int]
+) -> list[TopicPartition]:
+    """The partitions whose first batch begins with a deleted record of the range. Retention never splits a batch."""
+    try:
+        batches = await admin.batch_times(earliest)
+    except KafkaRefusedError:  # the workers may be allowed to read what Sluice's own user may not
+        return []
+    return [at for at, batch in batches.items() if batch.first < earliest[at] and batch.timestamp_ms >= from_ms[at]]
 
 
 def _list_lookup_times(
@@ -335,7 +352,7 @@ def _list_end_candidates(
     ends: Mapping[TopicPartition, OffsetAndTime],
     to_ms: Mapping[TopicPartition, int],
     earliest: Mapping[TopicPartition, int],
-    stable: Mapping[TopicPartition, int],
+    last_ends: Mapping[TopicPartition, int],
 ) -> dict[TopicPartition, EndCandidate]:
     """The offsets that have to be read to find where a range that ends at a time really ends."""
     candidates = {}
@@ -344,8 +361,8 @@ def _list_end_candidates(
         if found.offset is None or bounds.to_time is None:
             continue
         begin = max(found.offset, earliest[place], bounds.from_offset or 0)
-        if begin < stable[place]:
-            candidates[place] = EndCandidate(begin, stable[place], round_to_ms(bounds.to_time), to_ms[place])
+        if begin < last_ends[place]:
+            candidates[place] = EndCandidate(begin, last_ends[place], round_to_ms(bounds.to_time), to_ms[place])
     return candidates
 
 

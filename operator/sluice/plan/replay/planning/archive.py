@@ -1,6 +1,7 @@
 """Plans a replay from an archive: which topic id it reads, who may read it, and which offsets are missing."""
 
-from collections.abc import Container, Mapping, Sequence
+import sys
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -77,6 +78,17 @@ def find_seam_gaps(place: PartitionId, start: int, end: int, live_start: int) ->
     return before, [Gap(place, end, live_start, GapCause.EXPIRED)] if end < live_start else []
 
 
+def find_later_gap(spec: ReplayJobSpec, archived: SourceInArchive, number: int, later_from: int) -> int | None:
+    """The first offset from ``later_from`` on that workers couldn't get past in a partition; None if there is none.
+
+    The catalog shows that the records from ``later_from`` on are later than the range. A range that is only read on to
+    find late records ends at such a gap, because the gap would otherwise refuse every earlier range for good.
+    """
+    blocking = archived.stranded if spec.source.on_expired is OnExpired.SKIP else archived.gaps
+    gaps = _cut_gaps(blocking, {number: (later_from, sys.maxsize)}, GapCause.EXPIRED)
+    return gaps[0].first if gaps else None
+
+
 def include_lost_starts(
     asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges
 ) -> tuple[PlanInput, Ranges]:
@@ -130,12 +142,12 @@ def explain_refused_archive(
     if spec.source.on_expired is OnExpired.SKIP:
         return None
     if missing := _cut_gaps(archived.gaps, ranges, GapCause.EXPIRED):
+        has_times = any(bounds.from_time or bounds.to_time for bounds in asked.values())
+        doubt = ", and nothing shows that their records were outside the range's times" if has_times else ""
         return (
-            f"{title} is missing {_describe_gaps(missing)} of topic {name}. {_SKIP}, or choose a range without these"
-            " offsets"
+            f"{title} is missing {_describe_gaps(missing)} of topic {name}{doubt}. {_SKIP}, or choose a range without"
+            " these offsets"
         )
-    if spec.archive is not None and spec.archive.topic_id is None and (why := _explain_earlier(name, asked, archived)):
-        return why
     return _explain_start_before_archive(asked, observed, archived)
 
 
@@ -157,18 +169,29 @@ def _explain_start_before_archive(
     )
 
 
-def list_archive_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges) -> list[ReplayWarning]:
-    """Warnings about the parts of a range that a replay from an archive doesn't copy."""
+def list_archive_warnings(
+    spec: ReplayJobSpec, asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges, in_times: Ranges
+) -> list[ReplayWarning]:
+    """Warnings about the parts of a range that a replay from an archive doesn't copy.
+
+    ``in_times`` are the ``ranges`` without the offsets that are only read to find late records.
+    """
     if (archived := observed.archived) is None:
         return []
     name = observed.source.name
     warnings = warn_of_purged_records(name)
     if missing := _cut_gaps(archived.gaps, ranges, GapCause.EXPIRED):
         warnings.append(warn_of_archive_gaps(missing))
-    if compacted := _cut_gaps(archived.gaps, ranges, GapCause.COMPACTED):
-        warnings.append(warn_of_missing_tombstones(compacted))
+    if stops := _find_stopping_gaps(asked, archived, ranges):
+        warnings.append(warn_of_stop_at_gaps(stops))
+    if compacted := _cut_gaps(archived.gaps, in_times, GapCause.COMPACTED):
+        is_table = "compact" in observed.target_config.get("cleanup.policy", "")
+        warnings.append(warn_of_revived_keys(compacted) if is_table else warn_of_missing_tombstones(compacted))
     if others := _find_reached(asked, archived):
-        warnings.append(warn_of_other_archived_topics(name, archived.chosen.topic_id, others))
+        if spec.archive is not None and spec.archive.topic_id is None:
+            warnings.append(warn_of_unchosen_topic(name, others, _advise_on_others(asked, archived.chosen, others)))
+        else:
+            warnings.append(warn_of_other_archived_topics(name, archived.chosen.topic_id, others))
     known_ids = {observed.target.id, archived.chosen.topic_id, *(other.topic_id for other in archived.others)}
     if archived.live_id is not None and archived.live_id not in known_ids:
         warnings.append(warn_of_unarchived_topic(name, archived.live_id))
@@ -181,16 +204,46 @@ def warn_of_archive_gaps(gaps: Sequence[Gap]) -> str:
     return f"the archive lacks {_describe_gaps(gaps)}. These offsets are skipped, and counted in progress.expired"
 
 
-@warning_sentence(WarningCode.TOMBSTONES_MISSING)
+def _find_stopping_gaps(asked: Mapping[int, AskedBounds], archived: SourceInArchive, ranges: Ranges) -> list[Gap]:
+    """The gaps at which ranges by time end."""
+    ends = {(number, end) for number, (_, end) in ranges.items() if asked[number].to_time is not None}
+    return [gap for gap in archived.gaps if gap.cause is GapCause.EXPIRED and (gap.place.partition, gap.first) in ends]
+
+
+@warning_sentence(WarningCode.LATE_RECORDS_UNREAD)
+def warn_of_stop_at_gaps(gaps: Sequence[Gap]) -> str:
+    """The search for late records ends where the archive has a gap."""
+    return (
+        f"the archive lacks {_describe_gaps(gaps)} after records that are already later than the range, so the replay"
+        " doesn't look for late records from there on"
+    )
+
+
+@warning_sentence(WarningCode.TOMBSTONES_MAY_BE_MISSING)
 def warn_of_missing_tombstones(gaps: Sequence[Gap]) -> str:
     """Parts of the range were compacted before they were archived."""
+    return f"Kafka may have removed tombstones from {_describe_gaps(gaps)} before they were copied to the archive"
+
+
+@warning_sentence(WarningCode.TOMBSTONES_MISSING)
+def warn_of_revived_keys(gaps: Sequence[Gap]) -> str:
+    """A compacted target would keep the values whose tombstones the archive has missed."""
     return (
-        f"Kafka may have removed tombstones from {_describe_gaps(gaps)} before they were copied to the"
-        " archive, so deleted keys may reappear in the target"
+        f"{warn_of_missing_tombstones(gaps).text}, so deleted keys may reappear in the target. To avoid that, copy the"
+        " topic from Kafka, without spec.source.archive"
     )
 
 
 @warning_sentence(WarningCode.OTHER_TOPIC_UNREAD)
+def warn_of_unchosen_topic(topic: str, others: Sequence[Incarnation], steps: str) -> str:
+    """Several topics of the name have records of the range's times, and the spec doesn't choose one."""
+    return (
+        f"the range also includes records of {_describe_others(topic, others)}, but a replay can read only one of "
+        f"these topics. {steps}. For each replay, set the id in spec.source.archive.topicId"
+    )
+
+
+@warning_sentence(WarningCode.OTHER_TOPIC_LEFT_OUT)
 def warn_of_other_archived_topics(topic: str, chosen_id: str, others: Sequence[Incarnation]) -> str:
     """Other topics of the same name have records of the range's times."""
     return (
@@ -199,55 +252,21 @@ def warn_of_other_archived_topics(topic: str, chosen_id: str, others: Sequence[I
     )
 
 
-@warning_sentence(WarningCode.OTHER_TOPIC_UNREAD)
+@warning_sentence(WarningCode.OTHER_TOPIC_LEFT_OUT)
 def warn_of_unarchived_topic(topic: str, topic_id: str) -> str:
     """The topic was created again, and isn't archived."""
     return f"Kafka has a new topic {topic} (id {topic_id}) that isn't archived, which this replay doesn't read"
 
 
-def _has_earlier_records(other: Incarnation, own: Incarnation, partitions: Container[int], since_ms: int) -> bool:
-    """Whether ``other`` has records from ``since_ms`` on that are older than all records of ``own`` in a partition.
-
-    Both are archived topics of the same name. ``times`` has the first and last timestamp of each partition.
-    """
-    for number, (first_ms, last_ms) in other.times.items():
-        if last_ms < since_ms:
-            continue
-        if number not in own.times:
-            return True
-        own_first_ms = own.times[number][0]
-        if number in partitions and max(first_ms, since_ms) < own_first_ms:
-            return True
-    return False
-
-
-def _explain_earlier(name: str, asked: Mapping[int, AskedBounds], archived: SourceInArchive) -> str | None:
-    """The reason to refuse a range that starts in an earlier topic of the same name than the chosen one; or None.
-
-    An archive keeps each topic that has had the name, and a replay reads only one of them. A restored topic continues
-    the topic that it was restored from. So a range without a start time only gets a warning there, unless the restored
-    topic is empty.
-    """
-    own = archived.chosen
-    others = _find_reached(asked, archived)
-    start_times = [bounds.from_time for bounds in asked.values() if bounds.from_time]
-    since = round_to_ms_or_none(min(start_times, default=None))
-    if since is None:
-        since = 0
-        others = [other for other in others if other.restored_ms is None or not own.times]
-    earlier = [other for other in others if _has_earlier_records(other, own, asked, since)]
-    if not earlier:
-        return None
-    steps = f"Replay the earlier records first, and then the id {own.topic_id}"
-    point = earlier[-1].restored_ms
-    if point is not None and since < point:
-        steps = (
-            "The cluster was restored, so each topic contains some of the records. Replay the id"
-            f" {earlier[-1].topic_id} up to {format_ms(point)}, and then the id {own.topic_id} from that time onward"
-        )
+def _advise_on_others(asked: Mapping[int, AskedBounds], own: Incarnation, others: Sequence[Incarnation]) -> str:
+    """The replays that together copy a range which spans several topics of the same name."""
+    since = min((round_to_ms(bounds.from_time) for bounds in asked.values() if bounds.from_time), default=0)
+    point = others[-1].restored_ms
+    if point is None or point <= since:
+        return f"If you need the earlier records, replay them first, and then the id {own.topic_id}"
     return (
-        f"the range also includes records of {_describe_others(name, earlier)}, but a replay can read only one of "
-        f"these topics. {steps}. For each replay, set the id in spec.source.archive.topicId"
+        f"The cluster was restored, so each topic contains some of the records. Replay the id {others[-1].topic_id} up"
+        f" to {format_ms(point)}, and then the id {own.topic_id} from that time onward"
     )
 
 

@@ -31,7 +31,7 @@ _EXPRESSION_SECONDS: Final = 7e-5
 class SampledBatch:
     """A sampled batch: the offsets that it spans, its records, and how many of these would be copied or are invalid.
 
-    ``bytes`` is the batch's size; ``time_ms`` its latest timestamp; ``met`` the number of sampled offsets in it.
+    ``bytes`` is the batch's size; ``time_ms`` its latest timestamp; ``met`` the batch's weight among the samples.
     """
 
     offsets: int
@@ -82,12 +82,14 @@ def estimate_replay(
     records = _extrapolate(offsets, batches, [batch.taken for batch in batches])
     size = _extrapolate(offsets, batches, [batch.bytes * batch.taken / max(1, batch.records) for batch in batches])
     source_records = _extrapolate(offsets, batches, [batch.records for batch in batches])
+    source_bytes = _extrapolate(offsets, batches, [batch.bytes for batch in batches])
+    reading = source_bytes / _BYTES_A_SECOND + source_records * _estimate_seconds_per_record(spec)
     return ReplayEstimate(
         records=records,
         bytes=size,
         invalid=_extrapolate(offsets, batches, [batch.invalid for batch in batches]),
         expression_problems=problems or None,
-        seconds=_seconds(spec, source_records, records, size, workers, [batch.time_ms for batch in batches]),
+        seconds=_seconds(spec, reading / workers, records, size, [batch.time_ms for batch in batches if batch.taken]),
         looked_at=sum(batch.records for batch in batches),
         problem=problem,
         samples=list(samples[:MOST_SAMPLES]),
@@ -95,7 +97,7 @@ def estimate_replay(
 
 
 def _extrapolate(offsets: int, batches: Sequence[SampledBatch], amounts: Sequence[float]) -> int:
-    """The total for a range of ``offsets``, from the amount in each batch. A batch counts as often as it was drawn."""
+    """The total for a range of ``offsets``, from the amount in each batch. Each batch counts by its weight."""
     draws = sum(batch.met for batch in batches)
     if not draws:
         return 0
@@ -107,15 +109,13 @@ def _count_affected(batch: SampledBatch, cause: ExpressionProblem) -> int:
     return sum(count.records for _, count in batch.problems if count.cause is cause)
 
 
-def _seconds(
-    spec: ReplayJobSpec, found: int, records: int, size: int, workers: int, times_ms: Sequence[int]
-) -> int | None:
+def _seconds(spec: ReplayJobSpec, reading: float, records: int, size: int, times_ms: Sequence[int]) -> int | None:
     """The replay's duration, which the workers' speed or the pace decides; None if it can't be estimated.
 
-    The workers read ``found`` records, and copy ``records`` of them, which take ``size`` bytes. ``times_ms`` has the
-    timestamps of the sampled batches.
+    The workers need ``reading`` seconds at full speed, and copy ``records`` that take ``size`` bytes. ``times_ms`` has
+    the timestamps of the sampled batches that have such records.
     """
-    durations = [(size / _BYTES_A_SECOND + found * _estimate_seconds_per_record(spec)) / workers]
+    durations = [reading]
     pace = spec.pace
     if pace is None:
         return math.ceil(durations[0])

@@ -5,6 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import cached_property
 from typing import Any, Final
 
 from sluice.api.choices import OnExpired, Partitioner
@@ -33,7 +34,7 @@ from sluice.plan.replay.planning.migration_changes import LISTS
 from sluice.plan.replay.planning.plan_input import (
     DEFAULT_MAX_BATCH_BYTES,
     PlanInput,
-    SourcePartition,
+    find_last_end,
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_warnings import Ranges, is_range_warning
@@ -77,7 +78,7 @@ def requested_range(spec: ReplayJobSpec, number: int, now: datetime, snapshots: 
 def lookup_times(spec: ReplayJobSpec, asked: AskedBounds) -> tuple[int | None, int | None]:
     """Times (Unix milliseconds) whose offsets bound a partition; the end allows for records that come late.
 
-    The end is None if the partition is read to its end.
+    The end only shows where the range probably ends, which `_find_end` judges. It is None with ``readToEnd: true``.
     """
     chosen, end = spec.source.range, round_to_ms_or_none(asked.to_time)
     late = None if end is None or chosen.read_to_end else max(0, end + chosen.lateness_seconds * 1000)
@@ -119,7 +120,16 @@ class _FrozenTopic:
         """The end offset of a range by time, if records of the range may still lie behind that offset; else None."""
         partition, (_, end) = self.observed.partitions[number], self.ranges[number]
         tail = partition.tail if self.asked[number].to_time is not None else None
-        return end if tail is not None and not tail.certain and end < partition.stable else None
+        last_end = find_last_end(self.spec.mode, partition.stable, partition.latest)
+        return end if tail is not None and not tail.certain and end < last_end else None
+
+    @cached_property
+    def in_times(self) -> Ranges:
+        """The ``ranges`` without the offsets that are only read to find late records."""
+        return {
+            number: self.observed.partitions[number].limit_to_times(*span) if self.asked[number].to_time else span
+            for number, span in self.ranges.items()
+        }
 
     def list_warnings(self, now: datetime) -> list[ReplayWarning]:
         """Warnings about the topic's replay."""
@@ -127,11 +137,9 @@ class _FrozenTopic:
 
     def _warnings(self, view: PlanInput, now: datetime) -> list[ReplayWarning]:
         of_source = [
-            *archive.list_archive_warnings(self.asked, view, self.ranges),
-            *range_warnings.list_range_warnings(self.asked, view, now),
-            *range_warnings.shortfall_warnings(self.asked, view, self.ranges),
-            *range_warnings.transaction_warnings(self.asked, view, self.ranges, now),
-            *target_warnings.future_warnings(view, self.ranges),
+            *archive.list_archive_warnings(self.spec, self.asked, view, self.ranges, self.in_times),
+            *range_warnings.list_range_warnings(self.spec, self.asked, view, self.ranges, now),
+            *target_warnings.future_warnings(view, self.in_times),
         ]
         return [
             *range.describe_time_snapshots(self.spec.source.range, view.snapshots),
@@ -305,9 +313,7 @@ def _freeze(spec: ReplayJobSpec, observed: PlanInput, now: datetime, *, several:
     for number, partition in observed.partitions.items():
         if partition.redriven is not None:
             requested[number] = replace(requested[number], from_offset=partition.redriven, waiting=True)
-    ranges: Ranges = {
-        number: _resolve_bounds(asked, observed.partitions[number]) for number, asked in requested.items()
-    }
+    ranges: Ranges = {number: _resolve_bounds(spec, asked, observed, number) for number, asked in requested.items()}
     observed, ranges = archive.include_lost_starts(requested, observed, ranges)
     return _FrozenTopic(spec, observed, requested, ranges, spec.source.topic if several else None)
 
@@ -353,7 +359,8 @@ def _count_keys(frozen: Sequence[_FrozenTopic], partitions: Sequence[PartitionRa
     for p in partitions:
         source = of_topic[p.topic]
         there = source.observed.scanned_offsets.get(p.partition, 0)
-        yield p.shard, selection.count_remembered_keys(source.spec, p.end - p.start, there)
+        start, end = source.in_times[p.partition]
+        yield p.shard, selection.count_remembered_keys(source.spec, end - start, there)
 
 
 def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
@@ -411,24 +418,36 @@ def empty_plan(now: datetime) -> ReplayPlan:
     return ReplayPlan(hash="", planned_at=now.replace(microsecond=0), source_topic_id="", target_topic_id="", offsets=0)
 
 
-def _resolve_bounds(asked: AskedBounds, partition: SourcePartition) -> tuple[int, int]:
-    """The start and end offset of a partition's range. Neither is beyond the last stable offset.
+def _resolve_bounds(spec: ReplayJobSpec, asked: AskedBounds, observed: PlanInput, number: int) -> tuple[int, int]:
+    """The start and end offset of a partition's range.
 
     ``partition.from_time`` is the offset that Kafka found for the requested start time, or None if no record is that
-    late. ``partition.tail`` has the offset at which a range by time ends.
+    late.
     """
+    partition = observed.partitions[number]
     if asked.from_time is not None:
         start = partition.stable if partition.from_time is None else partition.from_time
     else:
         start = asked.from_offset or 0
-    end = partition.stable
-    if asked.to_offset is not None:
-        end = min(end, asked.to_offset)
-    elif asked.to_time is not None and partition.tail is not None:
-        end = min(end, partition.tail.end)
+    last_end = find_last_end(spec.mode, partition.stable, partition.latest)
+    end = _find_end(spec, asked, observed, number)
     # A range outside the retained offsets, or one that ends before it begins, becomes an empty range within them.
-    start, end = (min(max(bound, partition.earliest), partition.stable) for bound in (start, end))
+    start, end = (min(max(bound, partition.earliest), last_end) for bound in (start, last_end if end is None else end))
     return start, max(start, end)
+
+
+def _find_end(spec: ReplayJobSpec, asked: AskedBounds, observed: PlanInput, number: int) -> int | None:
+    """The offset at which reading stops; None if the partition is read to its end.
+
+    Records can arrive any time after their timestamp. So a range by time ends earlier only if planning has read all
+    later records, or if the spec is content with samples of them.
+    """
+    tail = observed.partitions[number].tail
+    if asked.to_time is None or tail is None:
+        return asked.to_offset
+    if tail.certain or spec.source.range.read_to_end is False:
+        return tail.end
+    return archive.find_later_gap(spec, observed.archived, number, tail.end) if observed.archived else None
 
 
 def _explain_unplannable(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
@@ -511,10 +530,11 @@ def present_warnings(
         name = part_input.source.name if several else None
         ranges = {}
         for planned in by_topic[name]:
-            if planned.partition in part_input.partitions:
-                ranges[planned.partition] = (planned.start, planned.end)
+            start, end = planned.start, planned.end
+            if (partition_input := part_input.partitions.get(planned.partition)) is not None:
+                start, end = ranges[planned.partition] = partition_input.limit_to_times(start, end)
             target_offsets = part_input.scanned_offsets.get(planned.partition, 0)
-            keys = selection.count_remembered_keys(part, planned.end - planned.start, target_offsets)
+            keys = selection.count_remembered_keys(part, end - start, target_offsets)
             keys_by_worker.append((shards[planned.place], keys))
         for view in part_input.split_by_target():
             warnings += target_warnings.age_warnings(view, ranges, now)

@@ -49,8 +49,8 @@ def warn_of_unreadable_source(error: str) -> str:
 def warn_of_no_samples() -> str:
     """The sampled offsets have no committed records."""
     return (
-        "there is no estimate, because no records were found in the range: their transactions were aborted, or Kafka "
-        f"has deleted them in the meantime. {_RETRY}"
+        "there is no estimate, because no records were found in the range: their transactions were aborted or are "
+        f"still open, or Kafka has deleted them in the meantime. {_RETRY}"
     )
 
 

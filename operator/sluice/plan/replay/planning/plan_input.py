@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final, Literal
 
 from sluice.api.replay_plan import PlannedArchive
+from sluice.api.replay_spec import Mode
 from sluice.plan.archive.commits import Gap
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TransactionDescription
@@ -28,7 +29,7 @@ TARGET_CONFIGS: Final = (
     _DIFFERENCE,
     "retention.ms",
 )
-SOURCE_CONFIGS: Final = ("cleanup.policy", "retention.ms", "retention.bytes")
+SOURCE_CONFIGS: Final = ("cleanup.policy", "max.message.bytes", "retention.ms", "retention.bytes")
 NO_LIMIT: Final = 9223372036854775807
 
 
@@ -38,6 +39,15 @@ def timestamp_limit(config: Mapping[str, str], side: Literal["before", "after"])
     if int(config.get(key, NO_LIMIT)) == NO_LIMIT and _DIFFERENCE in config:
         key = _DIFFERENCE
     return key, int(config.get(key, NO_LIMIT))
+
+
+def find_last_end(mode: Mode, stable: int, latest: int) -> int:
+    """The highest offset at which a range can end, given the last stable offset and the high watermark.
+
+    The workers of a Copy wait for the open transactions, as any consumer does. The two offsets aren't read at the same
+    moment, so the high watermark may be the lower one.
+    """
+    return max(stable, latest) if mode is Mode.COPY else stable
 
 
 @dataclass(frozen=True)
@@ -62,7 +72,9 @@ class SourcePartition:
     Attributes:
         stable: the last stable offset; ``latest`` is the high watermark.
         from_time: the first offset at or after the range's start time; None if no record is that late.
-        tail: the end of a range by time; None if the partition is read to its end.
+        from_time_ms: the timestamp at ``from_time``.
+        has_lost_start: whether the first batch shows that a client has deleted records from the start time on.
+        tail: the offset from which records are, or seem to be, later than the range's end time; None if there is none.
         oldest_ms: the timestamp of the range's first record.
         first_ms: the timestamp of the partition's first record; set only if no record is as late as the range.
         has_undated: whether Sluice has seen records without a timestamp; set only if the range starts at a time.
@@ -85,6 +97,12 @@ class SourcePartition:
     first_dated: int | None = None
     gaps: OffsetRanges = NO_OFFSETS
     has_undated: bool = False
+    from_time_ms: int | None = None
+    has_lost_start: bool = False
+
+    def limit_to_times(self, start: int, end: int) -> tuple[int, int]:
+        """A range that ends at a time, without the offsets that are only read to find late records."""
+        return start, end if self.tail is None else max(start, min(end, self.tail.end))
 
 
 @dataclass(frozen=True)
@@ -170,6 +188,8 @@ class PlanInput:
     """The dead-letter topic, if the replay has one."""
     target_keep_ms: int | None = None
     """Age from which Sluice deletes consumed records of the target (``untilConsumedBy``)."""
+    source_keep_ms: int | None = None
+    """The same for the source."""
     shared_kafka_id: str | None = None
     """Id of the Kafka cluster that is both the source's and the target's, though the spec names two."""
     boundary: RegionBoundary = ANYWHERE

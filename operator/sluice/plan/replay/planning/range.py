@@ -187,7 +187,7 @@ def normalize_range(chosen: Range) -> Range:
             "to": _normalize_bound(chosen.to),
             "partitions": sorted(set(chosen.partitions)),
             "overrides": sorted(map(_normalize_override, chosen.overrides), key=lambda override: override.partition),
-            "read_to_end": chosen.read_to_end and _ends_by_time(chosen),
+            "read_to_end": True if chosen.read_to_end and _ends_by_time(chosen) else None,
         }
     )
 

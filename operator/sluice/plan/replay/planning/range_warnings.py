@@ -5,12 +5,13 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.replay_plan import ReplayPlan
-from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.records.offset_at_time import DeletedRecords, TimeBounds
+from sluice.api.replay_spec import Mode, ReplayJobSpec
+from sluice.plan.replay.planning.deleted_start import list_deleted_start_warnings
 from sluice.plan.replay.planning.plan_input import (
     OpenTransaction,
     PlanInput,
     SourcePartition,
+    find_last_end,
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.text import format_count, name_items
@@ -23,7 +24,7 @@ from sluice.plan.times import (
     round_to_ms,
     to_utc,
 )
-from sluice.plan.warnings.start_warnings import warn_of_deleted_start, warn_of_undated_range
+from sluice.plan.warnings.start_warnings import warn_of_undated_range
 from sluice.plan.warnings.stored_warnings import (
     find_warnings,
     read_warnings,
@@ -38,14 +39,23 @@ _CURTAILED: Final = {
     WarningCode.OPEN_TRANSACTION: (
         "records after a transaction that was still open when the plan was made weren't copied"
     ),
-    WarningCode.END_NOT_REACHED: (
-        "the requested range extends past the newest records that existed when the plan was made"
+    **dict.fromkeys(
+        (WarningCode.END_NOT_REACHED, WarningCode.END_AFTER_LATEST),
+        "the requested range extends past the newest records that existed when the plan was made",
     ),
-    WarningCode.START_DELETED: "Kafka had already deleted the beginning of the range",
-    WarningCode.UNDATED_RECORDS: "records without a timestamp may have been skipped",
-    WarningCode.EMPTY_UNDATED_RANGE: "records without a timestamp may have been skipped",
+    **dict.fromkeys(
+        (WarningCode.START_DELETED, WarningCode.DELETED_START_SKIPPED),
+        "Kafka had already deleted the beginning of the range",
+    ),
+    **dict.fromkeys(
+        (WarningCode.UNDATED_RECORDS, WarningCode.EMPTY_UNDATED_RANGE),
+        "records without a timestamp may have been skipped",
+    ),
     WarningCode.ARCHIVE_GAPS: "part of the range is missing from the archive",
-    WarningCode.OTHER_TOPIC_UNREAD: "part of the range belongs to another topic with the same name, which wasn't read",
+    **dict.fromkeys(
+        (WarningCode.OTHER_TOPIC_UNREAD, WarningCode.OTHER_TOPIC_LEFT_OUT),
+        "part of the range belongs to another topic with the same name, which wasn't read",
+    ),
 }
 """The warnings about a shortened range, each with its text for the replay's outcome."""
 NOTHING: Final = "the range contains no records"
@@ -57,6 +67,8 @@ _OF_THE_RANGE: Final = (
     WarningCode.OFFSET_LOOKS_LIKE_TIME,
     WarningCode.LATE_RECORDS_UNREAD,
     WarningCode.LONG_READ,
+    WarningCode.OLDER_RECORDS_EXPIRED,
+    WarningCode.WAITS_FOR_TRANSACTION,
     WarningCode.UNROUTABLE_BEFORE_START,
 )
 _JANUARY_1970_MS: Final = 31 * 86_400_000
@@ -64,39 +76,39 @@ _MANY: Final = 1_000_000
 """Number of offsets from which reading takes long enough to deserve a warning."""
 
 
-def list_range_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, now: datetime) -> list[ReplayWarning]:
-    """Warnings that the range is shorter than requested."""
-    warnings = list(_warn_of_deleted_starts(asked, observed))
+def list_range_warnings(
+    spec: ReplayJobSpec, asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges, now: datetime
+) -> list[ReplayWarning]:
+    """Warnings that a topic's range is shorter than requested, is empty, or takes long to read."""
+    ends = {number: find_last_end(spec.mode, one.stable, one.latest) for number, one in observed.partitions.items()}
+    return [
+        *list_deleted_start_warnings(spec, asked, observed, now),
+        *_warn_of_unreached_ends(asked, ends, now),
+        *_warn_of_shortfalls(asked, observed, ranges, ends),
+        *_warn_of_far_ends(asked, observed, ranges),
+        *_warn_of_transactions(spec.mode, asked, observed, ranges, now),
+    ]
+
+
+def _warn_of_unreached_ends(
+    asked: Mapping[int, AskedBounds], ends: Mapping[int, int], now: datetime
+) -> Iterator[ReplayWarning]:
+    """Warnings that the range was requested to end after the partitions' ``ends``."""
     unreached = {}
     for number, bounds in asked.items():
-        if bounds.to_offset is not None and observed.partitions[number].stable < bounds.to_offset:
+        if bounds.to_offset is not None and ends[number] < bounds.to_offset:
             unreached[number] = bounds.to_offset
     if unreached:
-        warnings.append(warn_of_unreached_offset(list(unreached), max(unreached.values())))
+        yield warn_of_unreached_offset(list(unreached), max(unreached.values()))
     latest_end = max((bounds.to_time for bounds in asked.values() if bounds.to_time), default=now)
-    if latest_end > now:
-        warnings.append(warn_of_future_end(latest_end))
-    return warnings
+    # An end such as "tomorrow at midnight" is a way to write "up to now".
+    if latest_end - now > _A_DAY:
+        yield warn_of_distant_end(latest_end)
+    elif latest_end > now:
+        yield warn_of_future_end(latest_end)
 
 
-def _warn_of_deleted_starts(asked: Mapping[int, AskedBounds], observed: PlanInput) -> Iterator[ReplayWarning]:
-    """A warning for the partitions whose start offset was deleted, and one for those whose start time was."""
-    offsets = {}
-    times = {}
-    for place in find_deleted_records(asked, observed):
-        bounds = asked[place.partition]
-        if bounds.from_offset is not None:
-            offsets[place.partition] = bounds.from_offset
-        if bounds.from_time is not None:
-            times[place.partition] = bounds.from_time
-    archive = observed.archive_with_deleted
-    if offsets:
-        yield warn_of_deleted_start(min(offsets.values()), _name_partitions(list(offsets)), archive)
-    if times:
-        yield warn_of_deleted_start(min(times.values()), _name_partitions(list(times)), archive)
-
-
-@warning_sentence(WarningCode.END_NOT_REACHED)
+@warning_sentence(WarningCode.END_AFTER_LATEST)
 def warn_of_unreached_offset(partitions: Sequence[int], offset: int) -> str:
     """The range ends at an offset that doesn't exist yet."""
     return (
@@ -105,26 +117,19 @@ def warn_of_unreached_offset(partitions: Sequence[int], offset: int) -> str:
     )
 
 
-@warning_sentence(WarningCode.END_NOT_REACHED)
+@warning_sentence(WarningCode.END_AFTER_LATEST)
 def warn_of_future_end(time: datetime) -> str:
     """The range ends at a time that hasn't come yet."""
     return f"{format_time(to_utc(time))} is in the future, so the range ends where the partitions currently end"
 
 
-def find_deleted_records(asked: Mapping[int, AskedBounds], observed: PlanInput) -> dict[TopicPartition, DeletedRecords]:
-    """The records at the beginning of the range that Kafka has deleted, or may have."""
-    deleted = {}
-    for number, bounds in asked.items():
-        place, partition = TopicPartition(observed.source.name, number), observed.partitions[number]
-        if bounds.from_time is not None:
-            at_time = TimeBounds.of(partition.earliest, partition.from_time, partition.stable)
-            if at_time.is_beginning_deleted(partition.first_dated):
-                deleted[place] = DeletedRecords(range(partition.earliest), round_to_ms(bounds.from_time))
-        elif bounds.waiting and bounds.from_offset == 0:
-            continue  # no Redrive has read any dead letter yet, so nobody has asked for that offset
-        elif bounds.from_offset is not None and bounds.from_offset < partition.earliest:
-            deleted[place] = DeletedRecords(range(bounds.from_offset, partition.earliest))
-    return deleted
+@warning_sentence(WarningCode.END_NOT_REACHED)
+def warn_of_distant_end(time: datetime) -> str:
+    """The range ends so far ahead that the user may expect the replay to follow the topic."""
+    return (
+        f"the range ends at {format_time(to_utc(time))}, which is more than a day in the future, but a replay never "
+        "copies records that arrive after its plan is made. To copy the records that exist now, end the range at Latest"
+    )
 
 
 def describe_curtailed_range(plan: ReplayPlan) -> str | None:
@@ -146,39 +151,45 @@ def quote_first_warning(messages: Sequence[str]) -> str | None:
     return f"{messages[0]}{more}" if messages else None
 
 
-def transaction_warnings(
-    asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges, now: datetime
+def _warn_of_transactions(
+    mode: Mode, asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges, now: datetime
 ) -> list[ReplayWarning]:
-    """Warnings about records left out behind open transactions, with each one's producer and the way to end it."""
-    # An open transaction keeps the last stable offset below the latest offset. That matters if the range ends at the
-    # last stable offset although the user didn't request that end.
-    blocked = [
-        number
-        for number, partition in observed.partitions.items()
-        if partition.stable < partition.latest
-        and ranges[number][1] == partition.stable
-        and asked[number].to_offset != partition.stable
-    ]
+    """A warning about the open transactions that a Copy waits for, or that end a Redrive's range early."""
+    blocked = []
+    for number, partition in observed.partitions.items():
+        start, end = ranges[number]
+        if mode is Mode.COPY:
+            is_blocked = max(start, partition.stable) < end
+        else:
+            is_blocked = end == partition.stable < partition.latest and asked[number].to_offset != end
+        if is_blocked:
+            blocked.append(number)
     if not blocked:
         return []
     # The earliest transaction holds a partition back: it is put into the mapping last, and so stays.
     latest_first = sorted(observed.open_transactions, key=lambda t: t.first_offset, reverse=True)
     earliest = {t.partition: t for t in latest_first}
     transactions = [earliest[number] for number in blocked if number in earliest]
-    return [warn_of_open_transactions(observed.source.name, blocked, transactions, now)]
+    causes = [_describe_open_transaction(observed.source.name, one, now) for one in transactions[:_MOST_NAMED]]
+    warn = warn_of_awaited_transactions if mode is Mode.COPY else warn_of_open_transactions
+    return [warn(blocked, causes)]
+
+
+@warning_sentence(WarningCode.WAITS_FOR_TRANSACTION)
+def warn_of_awaited_transactions(partitions: Sequence[int], causes: Sequence[str]) -> str:
+    """The workers can't finish these partitions yet; ``causes`` describe the transactions that are known."""
+    waiting = f"a transaction is still open in {_name_partitions(partitions)}, so the replay waits until it ends"
+    return "; ".join([waiting, *causes])
 
 
 @warning_sentence(WarningCode.OPEN_TRANSACTION)
-def warn_of_open_transactions(
-    topic: str, partitions: Sequence[int], transactions: Sequence[OpenTransaction], now: datetime
-) -> str:
-    """The range ends early in these partitions; ``transactions`` are those of the causes that are known."""
+def warn_of_open_transactions(partitions: Sequence[int], causes: Sequence[str]) -> str:
+    """The range ends early in these partitions; ``causes`` describe the transactions that are known."""
     blocking = (
         f"a transaction is still open in {_name_partitions(partitions)}, so records after the last stable offset are "
         "not replayed"
     )
-    named = [_describe_open_transaction(topic, transaction, now) for transaction in transactions[:_MOST_NAMED]]
-    return "; ".join([blocking, *named])
+    return "; ".join([blocking, *causes])
 
 
 def _describe_open_transaction(topic: str, blocking: OpenTransaction, now: datetime) -> str:
@@ -203,27 +214,31 @@ def _name_partitions(partitions: Sequence[int], verb: str = "") -> str:
     return name_items("partition", [*map(str, partitions)], verb)
 
 
-def shortfall_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges) -> list[ReplayWarning]:
-    """Warnings that a topic's range is empty, leaves partitions out, or ends far from the requested time."""
+def _warn_of_shortfalls(
+    asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges, ends: Mapping[int, int]
+) -> list[ReplayWarning]:
+    """Warnings that a topic's range is empty, or leaves out partitions or records without a timestamp."""
     partitions = observed.partitions
-    warnings = _warn_of_empty_ranges(asked, observed, ranges)
+    warnings = _warn_of_empty_ranges(asked, observed, ranges, ends)
     undated = [number for number, partition in partitions.items() if partition.has_undated]
     if undated and not any(warning.code is WarningCode.EMPTY_UNDATED_RANGE for warning in warnings):
         warnings.append(warn_of_undated_range(_name_partitions(undated)))
     warnings += _find_times_as_offsets(asked, partitions)
-    return warnings + _find_far_ends(asked, observed, ranges)
+    return warnings
 
 
-def _warn_of_empty_ranges(asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges) -> list[ReplayWarning]:
+def _warn_of_empty_ranges(
+    asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges, ends: Mapping[int, int]
+) -> list[ReplayWarning]:
     """At most one warning: that the topic is empty, or that the range is empty in all or in some partitions."""
     partitions = observed.partitions
-    with_records = [number for number, partition in partitions.items() if partition.earliest < partition.stable]
+    with_records = [number for number, partition in partitions.items() if partition.earliest < ends[number]]
     if not with_records:
         return [warn_of_empty_topic(observed.source.name)] if partitions else []
     with_empty_range = [number for number in with_records if ranges[number][0] == ranges[number][1]]
     if with_empty_range == with_records:
         example = with_empty_range[0]
-        return [_explain_empty_range(asked[example], partitions[example])]
+        return [_explain_empty_range(asked[example], partitions[example], ends[example])]
     # An empty range is expected where a Redrive starts at the offset at which earlier Redrives have stopped.
     unexpected = [number for number in with_empty_range if not asked[number].waiting]
     return [warn_of_empty_partitions(unexpected)] if unexpected else []
@@ -261,15 +276,15 @@ def describe_unread_offsets(plan: ReplayPlan) -> str | None:
     return (
         f"reading stops at offset {first.unread_from} of {where}{more}, because the records that Sluice sampled after "
         f"that point are all {later}. To check every remaining record for late arrivals, set "
-        "spec.source.range.readToEnd"
+        "spec.source.range.readToEnd to true"
     )
 
 
-def _explain_empty_range(asked: AskedBounds, partition: SourcePartition) -> ReplayWarning:
-    if asked.from_offset is not None and asked.from_offset >= partition.stable:
+def _explain_empty_range(asked: AskedBounds, partition: SourcePartition, end: int) -> ReplayWarning:
+    if asked.from_offset is not None and asked.from_offset >= end:
         if asked.waiting:
             return warn_that_none_waits()
-        return warn_of_start_after_end(asked.from_offset, partition.stable)
+        return warn_of_start_after_end(asked.from_offset, end)
     if asked.from_time is not None and _begins_undated(partition):
         return warn_of_only_undated_records(asked.from_time)
     if asked.from_time is not None and partition.from_time is None:
@@ -378,20 +393,22 @@ def warn_of_time_as_offset(bound: str, offset: int, time: datetime) -> str:
     )
 
 
-def _find_far_ends(asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges) -> list[ReplayWarning]:
-    """Warnings about ends by time: the next record is dated far ahead, or disorder forces a long read.
+def _warn_of_far_ends(asked: Mapping[int, AskedBounds], observed: PlanInput, ranges: Ranges) -> list[ReplayWarning]:
+    """Warnings about ends by time: reading stops at a record that is dated far ahead, or goes far beyond the range.
 
-    Each of the two warnings describes the first affected partition, and counts the others.
+    Each warning describes the first affected partition, and counts the others.
     """
     far_next_records = []
     long_reads = []
+    later_offsets = 0
     for number, partition in observed.partitions.items():
         tail = partition.tail
         to_time = asked[number].to_time
         if tail is None or to_time is None:
             continue
         start, end = ranges[number]
-        if tail.next_ms is not None:
+        later_offsets += max(0, end - max(start, tail.end))
+        if tail.next_ms is not None and end <= tail.end:
             distance = timedelta(milliseconds=tail.next_ms - round_to_ms(to_time))
             if distance >= _A_DAY:
                 far_next_records.append((number, end, distance))
@@ -402,6 +419,8 @@ def _find_far_ends(asked: Mapping[int, AskedBounds], observed: PlanInput, ranges
         warnings.append(warn_of_far_next_record(*far_next_records[0], more_partitions=len(far_next_records) - 1))
     if long_reads:
         warnings.append(warn_of_long_read(*long_reads[0], more_partitions=len(long_reads) - 1))
+    if later_offsets > _MANY:
+        warnings.append(warn_of_search_for_late_records(later_offsets))
     return warnings
 
 
@@ -411,7 +430,7 @@ def warn_of_far_next_record(partition: int, offset: int, distance: timedelta, *,
     return (
         f"the replay stops reading at offset {offset} of partition {partition}, where the next record is dated "
         f"{describe_duration(distance)} after the end of the range{_count_others(more_partitions)}. If records with "
-        "earlier timestamps may follow, set spec.source.range.readToEnd to read them too"
+        "earlier timestamps may follow, set spec.source.range.readToEnd to true"
     )
 
 
@@ -422,6 +441,15 @@ def warn_of_long_read(partition: int, offsets: int, early_offset: int, early_ms:
         f"records aren't in timestamp order, so the replay has to read to the end of partition {partition} "
         f"({offsets:,} offsets; offset {early_offset} is dated {format_day(early_ms)})"
         f"{_count_others(more_partitions)}. To read less, specify the end of the range as an offset"
+    )
+
+
+@warning_sentence(WarningCode.LONG_READ)
+def warn_of_search_for_late_records(offsets: int) -> str:
+    """Much of what the replay reads is probably later than its range."""
+    return (
+        f"to find records that arrived late, the replay reads {offsets:,} further offsets, up to the end of the "
+        "partitions. If no records arrive late, you can save that time by setting readToEnd to false"
     )
 
 

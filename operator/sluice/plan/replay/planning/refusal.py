@@ -13,7 +13,8 @@ from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.plan.text import format_count, join_sentences
 from sluice.plan.warnings.warning_codes import ReplayWarning
 
-_RISKS_OF_MODE: Final = {Mode.COPY: frozenset(Risk), Mode.REDRIVE: frozenset(Risk)}
+_RISKS_OF_MODE: Final = {Mode.COPY: frozenset(Risk), Mode.REDRIVE: frozenset(Risk) - {Risk.START_DELETED}}
+"""A Redrive sends the dead letters that remain, however many have expired."""
 _MOST_OF_ONE_RISK: Final = 3
 """A replay of 200 topics may have the same risk in each, and its refusal has to fit into a condition."""
 
