@@ -148,7 +148,8 @@ class PlainCommand(CommonBehaviour, TyperCommand):
 
     def invoke(self, ctx: Any) -> Any:
         """Run the command. A closed pipe ends it without a word, and with the exit code that shells give for that."""
-        outer_flags = _COMMAND_FLAGS.set(frozenset(flag for param in self.params for flag in param.opts))
+        flags = frozenset(flag for param in self.params for flag in (*param.opts, *param.secondary_opts))
+        outer_flags = _COMMAND_FLAGS.set(flags)
         try:
             try:
                 return super().invoke(ctx)

@@ -40,12 +40,12 @@ Limit = Annotated[int | None, typer.Option("--limit", min=1, metavar="N", help="
 
 @dataclass(frozen=True)
 class RangeFlags:
-    """The flags ``--from``, ``--to``, ``--partition`` and ``--read-to-end``."""
+    """The flags ``--from``, ``--to``, ``--partition`` and ``--no-read-to-end``."""
 
     start: str | None = None
     end: str | None = None
     partitions: tuple[int, ...] = ()
-    read_to_end: bool = False
+    read_to_end: bool = True
 
     async def resolve(self, to: Connected) -> ResolvedRange:
         """The offsets that the flags stand for in a command's topic. Raises `BrowseError`."""

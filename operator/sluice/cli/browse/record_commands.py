@@ -43,7 +43,7 @@ def tail(
     start: RangeStart = None,
     end: RangeEnd = None,
     limit: Limit = None,
-    read_to_end: ReadToEnd = False,
+    read_to_end: ReadToEnd = None,
     follow: Annotated[
         bool, typer.Option("--follow", "-f", help="Keep printing new records until you press Ctrl-C.")
     ] = False,
@@ -76,7 +76,7 @@ def tail(
         fail("--last and --limit both specify the number of records: set only one of them", _USAGE)
     if follow and end is not None:
         fail("--follow continues beyond any end of the range: set only one of --follow and --to", _USAGE)
-    chosen = RangeFlags(start, end, tuple(partition or ()), read_to_end)
+    chosen = RangeFlags(start, end, tuple(partition or ()), read_to_end is not False)
     request = TailRequest(
         topic=topic, range=chosen, last=last, limit=limit, follow=follow, output=output.value if output else None
     )

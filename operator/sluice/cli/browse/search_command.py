@@ -37,7 +37,7 @@ def search(
         ),
     ] = None,
     exclude_replayed: selects.ExcludeReplayed = False,
-    read_to_end: selects.ReadToEnd = False,
+    read_to_end: selects.ReadToEnd = None,
     limit: Limit = None,
     count: Annotated[bool, typer.Option("--count", help="Print the number of records instead of the records.")] = False,
     output: RecordOutput = None,
@@ -68,7 +68,7 @@ def search(
         hex=is_hex,
     )
     form = output.value if output else None
-    chosen = RangeFlags(start, end, tuple(partition or ()), read_to_end)
+    chosen = RangeFlags(start, end, tuple(partition or ()), read_to_end is not False)
     request = SearchRequest(
         topic=topic, range=chosen, selection=selection, limit=limit, count=count, output=form, unevaluated=unevaluated
     )

@@ -313,7 +313,7 @@ class _SearchLines:
             "to": found.end or "",
             "partition": found.partitions[0] if found.partitions else "",
             "excludeOnError": excludes_on_error(self._selection, progress),
-            "readToEnd": "--read-to-end" in flags,
+            "readToEnd": found.read_to_end,
             "skipExpired": "--skip-expired" in flags,
             "asBytes": _export_bytes(self._selection),
         }

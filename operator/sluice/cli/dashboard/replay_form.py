@@ -113,7 +113,7 @@ class SearchForm(PartitionForm):
     header: str = ""
     text: str = ""
     where: str = ""
-    read_to_end: bool = False
+    read_to_end: bool = True
     unevaluated: str = ""
 
     def build_selection(self, on_error: str | None = None) -> SelectionFlags:
@@ -222,7 +222,7 @@ def _list_copy_flags(form: CopyForm) -> ReplayFlags:
         accept_reordering=form.ordering == "AcceptReordering",
         skip_superseded=form.ordering == "SkipSuperseded",
         selection=form.build_selection("Exclude" if form.exclude_on_error else None),
-        read_to_end=form.read_to_end,
+        read_to_end=None if form.read_to_end else False,
         skip_expired=form.skip_expired,
         by_key=form.partitioning == "ByKey",
         partitions=form.partitions or (),

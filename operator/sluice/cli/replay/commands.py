@@ -275,7 +275,7 @@ def create(
             ),
         ),
     ] = False,
-    read_to_end: selects.ReadToEnd = False,
+    read_to_end: selects.ReadToEnd = None,
     skip_expired: Annotated[
         bool,
         typer.Option(

@@ -100,7 +100,7 @@ class ReplayFlags:
     bytes_per_second: int | None = None
     target_cluster: str | None = None
     only_back: bool = False
-    read_to_end: bool = False
+    read_to_end: bool | None = None
     skip_expired: bool = False
     dead_letters_of: str | None = None
     archive: str | None = None
@@ -458,8 +458,8 @@ def _range_spec(request: ReplayFlags) -> dict[str, Any]:
     else:
         bounds["from"] = parse_copy_bound("--from", plain.start or EARLIEST, EARLIEST, request.now)
     bounds["to"] = parse_copy_bound("--to", plain.end or LATEST, LATEST, request.now)
-    if request.read_to_end:
-        bounds["readToEnd"] = True
+    if request.read_to_end is not None:
+        bounds["readToEnd"] = request.read_to_end
     if plain.partitions:
         bounds["partitions"] = list(plain.partitions)
     source: dict[str, Any] = {}
@@ -496,8 +496,8 @@ def _rewind_spec(request: ReplayFlags, group: str) -> dict[str, Any]:
         )
     if request.partitions:
         raise ValueError(f"with --rewind, add the partitions to the topic: use --topic TOPIC:{request.partitions[0]}")
-    if request.read_to_end:
-        raise ValueError("--read-to-end works only when records are copied: leave it out")
+    if request.read_to_end is not None:
+        raise ValueError("--read-to-end and --no-read-to-end work only when records are copied: leave them out")
     if request.only_back and request.only_forward:
         raise ValueError("set only one of --only-back and --only-forward")
     to, topics = replace_position(request.end, request.topics)

@@ -77,8 +77,8 @@ def _format_search_command(job: ReplayJob, topic: str, selection: list[tuple[str
         words.append("--hex")
     if job.spec.exclude_replayed:
         words.append("--exclude-replayed")
-    if job.spec.source.range.read_to_end:
-        words.append("--read-to-end")
+    if job.spec.source.range.read_to_end is False:
+        words.append("--no-read-to-end")
     words += ["--unevaluated", "All", *list_place_flags(job.namespace, context)]
     return join_for_shell(words)
 

@@ -13,6 +13,7 @@ FLAG_OF_SETTING: Final = {
     "SkipSuperseded": "--skip-superseded",
     "ByKey": "--by-key",
     "onUnroutable": "--skip-unroutable",
+    "readToEnd": "--no-read-to-end",
     "spec.accept": "--accept",
     "spec.allowRepeatsIn": "--allow-repeats-in",
     "spec.parallelism": "--parallelism",

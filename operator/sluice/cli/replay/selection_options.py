@@ -65,19 +65,13 @@ ExcludeReplayed = Annotated[
     typer.Option("--exclude-replayed", help="Skip records whose provenance headers show that a replay wrote them."),
 ]
 ReadToEnd = Annotated[
-    bool,
+    bool | None,
     typer.Option(
-        "--read-to-end", help="If --to is a time, read each partition to its end, so that no late record is missed."
-    ),
-]
-Accept = Annotated[
-    list[Risk] | None,
-    typer.Option(
-        "--accept",
-        metavar="CODE",
+        "--read-to-end/--no-read-to-end",
+        show_default=False,
         help=(
-            "Run the replay in spite of the risk with this code. Sluice refuses a replay that would lose, repeat, "
-            "misplace or alter records, and the refusal lists the codes. Can be repeated."
+            "If --to is a time, each partition is read to its end by default, so that no late record is missed. "
+            "--no-read-to-end is faster, but can miss records that arrived more than an hour late."
         ),
     ),
 ]

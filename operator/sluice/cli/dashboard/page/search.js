@@ -18,8 +18,8 @@ const searchState = () => remember("search", { round: 0 }); // each press of Sea
 export function searchInAddress(place) {
   const { asked } = formInAddress(FIELDS), state = searchState();
   if (state.asked !== JSON.stringify(asked)) Object.assign(state, { asked: JSON.stringify(asked), open: null });
-  asked.readToEnd = Boolean(asked.readToEnd);
   const wanted = state.round || SEARCHING.some((name) => asked[name]);
+  asked.readToEnd = asked.readToEnd !== "false";
   return { asked, search: wanted ? stream(`search?round=${state.round}`, { ...place, ...asked }) : null };
 }
 
@@ -70,7 +70,7 @@ function searchForm(state, search, partitions) {
       input(draft, "key", { "aria-label": "Key", onchange })),
     text("Value contains", "text", "text"),
     text("Expression (CEL)", "where", "value.amount > 100", true),
-    checkbox("Read to end", Boolean(draft.readToEnd), (checked) => apply({ readToEnd: checked ? "true" : "" })),
+    checkbox("Read to end", draft.readToEnd !== "false", (checked) => apply({ readToEnd: checked ? "" : "false" })),
     button("Clear", clear, { off: !search }),
     h("button", "Search"));
 }
