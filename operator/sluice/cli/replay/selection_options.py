@@ -75,6 +75,17 @@ ReadToEnd = Annotated[
         ),
     ),
 ]
+Accept = Annotated[
+    list[Risk] | None,
+    typer.Option(
+        "--accept",
+        metavar="CODE",
+        help=(
+            "Run the replay in spite of the risk with this code. Sluice refuses a replay that would lose, repeat, "
+            "misplace or alter records, and the refusal lists the codes. Can be repeated."
+        ),
+    ),
+]
 SkipUnroutable = Annotated[
     bool,
     typer.Option(

@@ -473,7 +473,7 @@ def test_a_target_with_too_few_partitions_is_refused_with_the_flag_once(operator
 def test_each_flag_that_a_warning_names_exists() -> None:
     groups = typer.main.get_command(app).commands
     parameters = [*groups["replay"].commands["create"].params, *groups["group"].commands["dismiss"].params]
-    flags = {flag for parameter in parameters for flag in parameter.opts}
+    flags = {flag for parameter in parameters for flag in (*parameter.opts, *parameter.secondary_opts)}
     assert set(FLAG_OF_SETTING.values()) <= flags
 
 
