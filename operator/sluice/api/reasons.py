@@ -167,6 +167,7 @@ class Reason(StrEnum):
     ENFORCED = "Enforced"
     WATCHED = "Watched"
     HOLD_BROKEN = "HoldBroken"
+    MANAGED_BY_STRIMZI = "ManagedByStrimzi"
     RELEASED = "Released"
     EXPIRED = "Expired"
     # Erasure

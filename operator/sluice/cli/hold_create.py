@@ -103,6 +103,8 @@ async def _await_hold(kube: Kube, namespace: str, name: str, seconds: int) -> in
     if has_true_condition(hold, ConditionType.READY):
         typer.echo(f"{name}: {said}")
         return 0
+    if hold.status.held_since is not None and has_true_condition(hold, ConditionType.STALLED):
+        return print_failure(f"{name} is in force, but isn't ready: {said}")
     if has_true_condition(hold, ConditionType.STALLED):
         return print_failure(
             f"{name} isn't in force: {said}.\nThe RetentionHold was created, and Sluice keeps trying. To withdraw it, "

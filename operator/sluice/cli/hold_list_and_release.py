@@ -15,7 +15,9 @@ from sluice.kube.client import Kube
 from sluice.plan.hold.release import explain_bad_reason, read_release
 from sluice.plan.text import name_items
 
-_IN_PLACE: Final = frozenset(reason.value for reason in (Reason.ENFORCED, Reason.WATCHED, Reason.HOLD_BROKEN))
+_IN_PLACE: Final = frozenset(
+    reason.value for reason in (Reason.ENFORCED, Reason.WATCHED, Reason.HOLD_BROKEN, Reason.MANAGED_BY_STRIMZI)
+)
 """Reasons of the condition Ready whose message says what the end of the hold would delete."""
 
 

@@ -42,6 +42,8 @@ PLURALS: Final[dict[str, tuple[str, bool]]] = {
     "Event": ("events", True),
     "Gateway": ("gateways", True),
     "Job": ("jobs", True),
+    "Kafka": ("kafkas", True),
+    "KafkaTopic": ("kafkatopics", True),
     "Lease": ("leases", True),
     "NetworkPolicy": ("networkpolicies", True),
     "PersistentVolumeClaim": ("persistentvolumeclaims", True),

@@ -18,6 +18,7 @@ from sluice.engine.hold.observation import HoldObservation, first_offsets, obser
 from sluice.engine.hold.policy_resets import PolicyResetRecorder
 from sluice.engine.hold.refusal import find_hold_refusal
 from sluice.engine.hold.status import report_hold, report_hold_end, write_hold_memory
+from sluice.engine.hold.strimzi import StrimziTopics
 from sluice.engine.runtime.audited_holds import read_holds_in_force, read_previous_policies
 from sluice.engine.runtime.bulk import call_each, cluster_key_of, collect_errors, get_readable
 from sluice.engine.runtime.conditions import write_fields
@@ -60,6 +61,7 @@ class RetentionHoldReconciler:
         self._lanes: dict[Key, str] = {}
         self._policy_guard = DeletionPolicyGuard(context)
         self._resets = PolicyResetRecorder(context)
+        self._strimzi = StrimziTopics(context)
         self._why_no_acls: dict[Key, str] = context.index.make_cluster_cache()
         """Clusters in which Deny ACLs for ``User:*`` would apply to Sluice, too, with the reason."""
         context.index.subscribe(self._on_index_change)
@@ -150,6 +152,7 @@ class RetentionHoldReconciler:
             admin=admin,
             policy_guard=self._policy_guard,
             resets=self._resets,
+            strimzi=self._strimzi,
             why_no_acls=self._why_no_acls,
         )
         await sync.run()
@@ -177,6 +180,7 @@ class HoldSync:
     admin: KafkaAdmin
     policy_guard: DeletionPolicyGuard
     resets: PolicyResetRecorder
+    strimzi: StrimziTopics
     why_no_acls: dict[Key, str]
     now: datetime = field(init=False)
     holds: Sequence[RetentionHold] = field(init=False)
@@ -238,7 +242,10 @@ class HoldSync:
             raise hidden
         if hold.status.held_since is None:
             await audit_hold_start(self.context, self.cluster, self.admin, hold)
-        return await report_hold(self.context, self.cluster.key, hold, self.observed, starts, self.policy_error)
+        strimzi = await self.strimzi.check(hold, self.cluster, self.observed.facts.topics, self.now)
+        return await report_hold(
+            self.context, self.cluster.key, hold, self.observed, starts, self.policy_error, strimzi
+        )
 
     def _raise_refused_repair(self, hold: RetentionHold) -> None:
         """Report a hold whose reset Kafka doesn't let Sluice repair as broken, so that its alert fires."""

@@ -3,9 +3,11 @@
 from collections.abc import Collection, Mapping
 from typing import Final
 
+from sluice.api.base import Condition
 from sluice.api.objects import Key, RetentionHold, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.hold.observation import HoldObservation
+from sluice.engine.hold.strimzi import StrimziFinding
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.errors import UserError
@@ -18,6 +20,7 @@ from sluice.plan.hold.messages import describe_active_hold, describe_hold_damage
 from sluice.plan.hold.refusal import NOTHING_HELD, explain_refused_hold
 from sluice.plan.hold.release import HoldEnd, hold_time_left
 from sluice.plan.hold.steps import HoldFacts, HoldMemory
+from sluice.plan.hold.strimzi import UNCHECKED, describe_strimzi_topics
 from sluice.plan.text import join_sentences, name_items
 from sluice.plan.window.lookup import window_ends
 
@@ -47,6 +50,7 @@ async def report_hold(
     observed: HoldObservation,
     first_offsets: Mapping[str, int],
     policy_error: KubeError | None,
+    strimzi: StrimziFinding,
 ) -> Outcome:
     """Write the status of an active hold: how it is enforced, any records lost, and what its end will delete.
 
@@ -62,11 +66,18 @@ async def report_hold(
     message = f"{describe_active_hold(hold, facts, CHECK_SECONDS, observed.why_watched)}. {effect_of_end}"
     if outside := find_tenant_error(context, hold, "The hold was already in force, and remains in force"):
         message += f". Also: {outside.message}"
+    if strimzi.is_forbidden:
+        message += f". {UNCHECKED}"
+    managed = describe_strimzi_topics(strimzi.managing) if strimzi.managing else None
     lost = describe_hold_damage(hold, facts, first_offsets)
     if lost is not None:
-        new_conditions = conditions.stalled_conditions(hold, now, Reason.HOLD_BROKEN, f"{lost}. {message}")
-        if all(condition.reason != Reason.HOLD_BROKEN.value for condition in hold.status.conditions):
-            context.events.publish(hold, "Warning", Reason.HOLD_BROKEN, lost)
+        new_conditions = _stall(context, hold, Reason.HOLD_BROKEN, f"{lost}. {managed}" if managed else lost, message)
+    elif managed is not None:
+        new_conditions = _stall(context, hold, Reason.MANAGED_BY_STRIMZI, managed, f"In the meantime, {message}")
+    elif strimzi.error is not None:
+        reason, why = explain_error(strimzi.error)
+        unchecked = f"Sluice hasn't checked yet whether Strimzi manages a held topic, because {why}"
+        new_conditions = conditions.reconciling_conditions(hold, now, reason, join_sentences([unchecked, message]))
     elif policy_error is not None:
         reason, why = explain_error(policy_error)
         unprotected = f"the cluster and its namespace may not be protected against deletion, because {why}"
@@ -92,6 +103,13 @@ async def report_hold(
         return Outcome(CHECK_SECONDS)
     just_after_end = max(0.0, remaining.total_seconds()) + 1
     return Outcome(min(CHECK_SECONDS, just_after_end))
+
+
+def _stall(context: Context, hold: RetentionHold, reason: Reason, problem: str, message: str) -> list[Condition]:
+    """The conditions of a hold with a problem that a person has to solve. A new problem also gets an Event."""
+    if all(condition.reason != reason.value for condition in hold.status.conditions):
+        context.events.publish(hold, "Warning", reason, problem)
+    return conditions.stalled_conditions(hold, context.clock(), reason, f"{problem}. {message}")
 
 
 def _describe_end(context: Context, cluster: Key, hold: RetentionHold, facts: HoldFacts) -> str:

@@ -54,6 +54,8 @@ def summarise_hold(body: Body) -> HoldSummary | None:
     caveat = None
     if ready_condition(body).get("reason") == Reason.HOLD_BROKEN:
         caveat = "broken"
+    elif ready_condition(body).get("reason") == Reason.MANAGED_BY_STRIMZI:
+        caveat = "about to be undone by Strimzi"
     elif not status_of(body).get("heldSince"):
         caveat = "not in effect yet"
     key = key_of(body)

@@ -214,6 +214,18 @@ rules:
   verbs:
   - list
 - apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkatopics
+  verbs:
+  - list
+- apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkas
+  verbs:
+  - get
+- apiGroups:
   - ''
   resources:
   - pods

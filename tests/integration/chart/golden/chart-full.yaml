@@ -2154,6 +2154,18 @@ rules:
   verbs:
   - list
 - apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkatopics
+  verbs:
+  - list
+- apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkas
+  verbs:
+  - get
+- apiGroups:
   - ''
   resources:
   - pods
@@ -2376,6 +2388,18 @@ rules:
   - certificaterequests
   verbs:
   - list
+- apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkatopics
+  verbs:
+  - list
+- apiGroups:
+  - kafka.strimzi.io
+  resources:
+  - kafkas
+  verbs:
+  - get
 - apiGroups:
   - ''
   resources:
