@@ -19,6 +19,8 @@ RESTORED_BY: Final = f"{GROUP}/restored-by"
 """On a Topic: who has set `RESTORE_ANNOTATION`. Admission writes it."""
 BEFORE_WINDOW: Final = f"{GROUP}/before-window"
 """On a DeletedTopic: what its status remembers of the topic. Backups restore annotations, but seldom a status."""
+AWAITS_NAMESPACE: Final = f"{GROUP}/awaits-namespace"
+"""On a DeletedTopic whose window Argo CD implies: the UID of the namespace in which any new Topic restores the topic."""
 
 
 class FormerTopic(Model):

@@ -181,7 +181,8 @@ class TopicSpec(Model):
         default=None,
         description="With `deletionPolicy: Delete`, how long the topic is kept after you delete this object, such as "
         "`7d`. Until then, you can restore the topic. If the retention class also sets a deletion window, "
-        "the longer window applies.",
+        "the longer window applies. If neither sets one, a topic with records gets a day if Argo CD manages this "
+        "object, and otherwise none. Set `0s` to delete the topic without a deletion window.",
     )
     allow_removal_of: str | None = Field(
         default=None,

@@ -18,6 +18,9 @@ _TRACKING_ANNOTATION: Final = "argocd.argoproj.io/tracking-id"
 _GRACE_SECONDS: Final = 30
 GRACE: Final = timedelta(seconds=_GRACE_SECONDS)
 GRACE_TEXT: Final = f"{_GRACE_SECONDS} seconds"
+IMPLIED_WINDOW: Final = "1d"
+"""The time after the grace period for which records and offsets are kept. Argo CD also prunes an object that moves to
+another Application, and one whose successor it then fails to create."""
 _MARGIN_SECONDS: Final = 2.0
 """Timestamps have whole seconds, and the watch needs a moment to deliver the last successor that they allow."""
 _CERTAINLY_OVER: Final = timedelta(minutes=5)

@@ -2,19 +2,22 @@
 
 import logging
 from collections.abc import Sequence
+from datetime import datetime
 from typing import Final
 
 from sluice.api.base import ConditionType
 from sluice.api.body import Body
 from sluice.api.group import GroupOrigin
-from sluice.api.objects import Cluster, ConsumerGroup, Key, Topic, cluster_key, key_of
+from sluice.api.objects import AnyResource, Cluster, ConsumerGroup, Key, Topic, cluster_key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.engine.group.deleted_group_store import DeletedGroupStore, read_present_offsets
 from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.bulk import collect_errors, get_readable
 from sluice.engine.runtime.conditions import make_condition
+from sluice.engine.runtime.deletion_grace import read_namespace_uid
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, finalizer_of, read_fresh
 from sluice.engine.runtime.kafka_clients import kafka_id
@@ -29,6 +32,7 @@ from sluice.journal.rewind_ledger import snapshot_record
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import get_metadata, get_offsets
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.deleted_group import DeletedGroup, describe_postponed_deletion, sweep_key
 from sluice.plan.group.deletion import (
     DELETION_EXPIRED,
     describe_active_group,
@@ -40,13 +44,14 @@ from sluice.plan.group.snapshot_schedule import recorded_snapshots
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.ownership import allows_namespace
-from sluice.plan.renames import is_tracked_by_argo_cd
+from sluice.plan.renames import IMPLIED_WINDOW, has_tracking_id, is_tracked_by_argo_cd
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.times import format_time
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.window.deleted_topic import KIND
 from sluice.plan.window.group_offsets import last_snapshots, may_get_window
 from sluice.plan.window.lookup import parse_windows
+from sluice.plan.window.minimum_retention import add_duration
 
 logger = logging.getLogger(__name__)
 
@@ -86,16 +91,11 @@ class DeletionStep(GroupStep):
         for group in groups:
             why = await self._delete(group)
             if why is not None:
-                message = (
-                    f"group {group_id(group)} was not deleted from Kafka, because {why}. To delete it, use"
-                    " kafka-consumer-groups.sh --delete"
-                )
-                logger.warning("%s: %s", group.key, message)
-                self._context.events.publish(group, "Warning", "GroupKept", message)
+                warn_of_kept_group(self._context, group, group_id(group), why)
         return {}
 
     async def _delete(self, group: ConsumerGroup) -> str | None:
-        """Delete the group and then its snapshots from Kafka. Return None, or the reason why they are kept instead.
+        """Delete the group from Kafka, now or in a day. Return None, or the reason why it is kept instead.
 
         A group that still has members raises `WaitingError`.
         """
@@ -108,36 +108,83 @@ class DeletionStep(GroupStep):
             cluster = context.clusters.resolve(group.spec.cluster_ref, group.namespace)
         except ClusterRefusesNamespaceError:
             return f"the MessagingCluster no longer allows namespace {group.namespace}"
-        tenancy = Tenancy(cluster)
-        if not tenancy.may_claim(_KIND, group.namespace, name):
+        if not Tenancy(cluster).may_claim(_KIND, group.namespace, name):
             return (
                 f"spec.tenants of the MessagingCluster doesn't allow namespace {group.namespace} to use this group id"
             )
 
         admin = await context.clusters.connect(group.spec.cluster_ref, group.namespace)
-        cluster_id = await kafka_id(cluster, admin)
-        claims = _list_allowed_claims(context, cluster, tenancy, name)
-        why = explain_kept_group(group, cluster_id, claims, _list_claims_elsewhere(context, cluster, name))
+        why = await find_reason_to_keep(context, cluster, admin, group)
         if why is not None:
             return why
-
-        active = describe_active_group(name, deadline)
-        if not await save_window_offsets(context, cluster, admin, name):
-            raise WaitingError(Reason.GROUP_ACTIVE, active)
-        current = await read_fresh(context, group)
-        try:
-            await admin.delete_group(name)
-        except KafkaRefusedError as error:
-            if error.code != "NON_EMPTY_GROUP":
-                raise
-            raise WaitingError(Reason.GROUP_ACTIVE, active) from error
-        logger.warning("%s: deleted group %s, because deletionPolicy is Delete", group.key, name)
-
-        snapshots = recorded_snapshots(current, cluster_id)
-        if snapshots is not None and snapshots.kept:
-            to_delete = [(group.namespace, snapshot) for snapshot in snapshots.kept]
-            await SnapshotTopic(admin, context.fence).write([], to_delete)
+        if has_tracking_id(group.annotations) and await self._postpone(cluster, admin, group, deadline):
+            return None
+        if not await delete_idle_group(context, cluster, admin, group):
+            raise WaitingError(Reason.GROUP_ACTIVE, describe_active_group(name, deadline))
         return None
+
+    async def _postpone(self, cluster: Cluster, admin: KafkaAdmin, group: ConsumerGroup, deadline: datetime) -> bool:
+        """Leave a group with offsets in Kafka for a day, if its object can return. Returns whether it is left."""
+        context = self._context
+        namespace_uid = await read_namespace_uid(context, group.namespace)
+        if namespace_uid is None:
+            return False
+        now = context.clock()
+        offsets = await read_present_offsets(admin, group, now)
+        if not offsets.positions:
+            return False
+        current = await read_fresh(context, group)
+        until = add_duration(now, IMPLIED_WINDOW)
+        deleted = DeletedGroup(
+            group=current, namespace_uid=namespace_uid, offsets=offsets, stops_by=deadline, until=until
+        )
+        await DeletedGroupStore(context, cluster).add(deleted)
+        context.enqueue(sweep_key(cluster.key))
+        message = describe_postponed_deletion(group_id(group), until)
+        logger.info("%s: %s", group.key, message)
+        context.events.publish(group, "Normal", Reason.IN_DELETION_WINDOW, message)
+        return True
+
+
+async def find_reason_to_keep(
+    context: Context, cluster: Cluster, admin: KafkaAdmin, group: ConsumerGroup
+) -> str | None:
+    """The reason why the group isn't this deleted object's to delete; None if it is."""
+    name = group_id(group)
+    cluster_id = await kafka_id(cluster, admin)
+    claims = list_allowed_claims(context, cluster, name)
+    return explain_kept_group(group, cluster_id, claims, _list_claims_elsewhere(context, cluster, name))
+
+
+async def delete_idle_group(context: Context, cluster: Cluster, admin: KafkaAdmin, group: ConsumerGroup) -> bool:
+    """Delete a group and then its snapshots from Kafka. Returns False if it has members, and so remains."""
+    name = group_id(group)
+    if not await save_window_offsets(context, cluster, admin, name):
+        return False
+    # An object that still exists may have got another policy. That of a postponed deletion is gone.
+    current = await read_fresh(context, group) if group.deleting else group
+    try:
+        await admin.delete_group(name)
+    except KafkaRefusedError as error:
+        if error.code != "NON_EMPTY_GROUP":
+            raise
+        return False
+    logger.warning("%s: deleted group %s, because deletionPolicy is Delete", group.key, name)
+
+    snapshots = recorded_snapshots(current, await kafka_id(cluster, admin))
+    if snapshots is not None and snapshots.kept:
+        to_delete = [(group.namespace, snapshot) for snapshot in snapshots.kept]
+        await SnapshotTopic(admin, context.fence).write([], to_delete)
+    return True
+
+
+def warn_of_kept_group(context: Context, about: AnyResource, name: str, why: str) -> None:
+    """Log and publish that the group ``name`` stays in Kafka although its deletion was requested."""
+    message = (
+        f"group {name} was not deleted from Kafka, because {why}. To delete it, use kafka-consumer-groups.sh --delete"
+    )
+    logger.warning("%s: %s", about.key, message)
+    context.events.publish(about, "Warning", "GroupKept", message)
 
 
 def _deletes(group: ConsumerGroup) -> bool:
@@ -218,8 +265,9 @@ async def _list_topics_awaiting_window(context: Context, cluster: Cluster) -> li
     return [topic for topic in topics if topic is not None and may_get_window(topic, cluster.spec)]
 
 
-def _list_allowed_claims(context: Context, cluster: Cluster, tenancy: Tenancy, group: str) -> Sequence[Body]:
+def list_allowed_claims(context: Context, cluster: Cluster, group: str) -> Sequence[Body]:
     """The cluster's ConsumerGroups for this group id, in namespaces that may use it."""
+    tenancy = Tenancy(cluster)
     claims = []
     for body in context.index.claiming(cluster.key, _KIND, [group]):
         namespace = body["metadata"]["namespace"]

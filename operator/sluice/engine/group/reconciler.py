@@ -8,6 +8,7 @@ from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.backpressure import BackpressureStep
 from sluice.engine.group.dead_letters import DeadLettersStep
+from sluice.engine.group.deleted_groups import sweep_deleted_groups, take_back_groups
 from sluice.engine.group.deletion import DeletionStep
 from sluice.engine.group.lag_reporting import BudgetStep, LagReportStep, ObjectiveStep
 from sluice.engine.group.lost_offsets import OffsetProtection
@@ -19,7 +20,7 @@ from sluice.engine.group.share_settings import ShareSettingsStep
 from sluice.engine.group.snapshots import SnapshotStep
 from sluice.engine.group.status import StatusWriter
 from sluice.engine.group.step_interface import GroupScan, GroupStep
-from sluice.engine.runtime.bulk import call_each, get_readable
+from sluice.engine.runtime.bulk import call_each, get_readable, lane_of
 from sluice.engine.runtime.conditions import write_paused
 from sluice.engine.runtime.deletion_grace import wait_out_graces
 from sluice.engine.runtime.errors import ClusterNotReadyError
@@ -42,6 +43,7 @@ from sluice.engine.runtime.steps import (
     run_steps,
 )
 from sluice.engine.runtime.tenants import split_by_tenant_rules
+from sluice.plan.group.deleted_group import find_swept_cluster
 from sluice.plan.group.start_positions import group_id
 
 REFRESH_SECONDS: Final = 15.0
@@ -76,11 +78,17 @@ class ConsumerGroupReconciler:
         self._observer = GroupScanner(context, protection)
         self._status = StatusWriter(context)
         reporting = group_steps(context, protection) if own_steps is None else own_steps
-        self._steps: list[AnyStep[GroupScan]] = [self._observer.observe, *reporting, self._status.write]
+        self._steps: list[AnyStep[GroupScan]] = [
+            take_back_groups,
+            self._observer.observe,
+            *reporting,
+            self._status.write,
+        ]
 
     def lane(self, key: Key) -> str:
         """The ConsumerGroup's work queue lane: one per cluster, and a second for deletions."""
-        return self._claims.lane(key)
+        swept = find_swept_cluster(key)
+        return self._claims.lane(key) if swept is None else lane_of(swept, None)
 
     def list_unknown_conditions(self, group: ConsumerGroup, reason: Reason, why: str) -> list[Condition]:
         """The group's measured conditions as ``Unknown``, after its reconciliation has failed."""
@@ -88,6 +96,13 @@ class ConsumerGroupReconciler:
 
     async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
         """Reconcile the ConsumerGroups of one cluster, and return an outcome or error for each key."""
+        sweeps = {key: cluster for key in keys if (cluster := find_swept_cluster(key)) is not None}
+        results = await self._reconcile_objects([key for key in keys if key not in sweeps])
+        # After the objects, so that one that has returned in time gets its group back.
+        outcomes = await call_each(sweeps.values(), lambda cluster: sweep_deleted_groups(self._context, cluster))
+        return results | dict(zip(sweeps, outcomes, strict=True))
+
+    async def _reconcile_objects(self, keys: Sequence[Key]) -> Results:
         not_taken_over = await take_over_groups(self._context, keys)
         due = DueObjects[ConsumerGroup](self._context, [key for key in keys if key not in not_taken_over])
 

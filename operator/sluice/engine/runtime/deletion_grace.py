@@ -38,6 +38,12 @@ def is_in_grace(context: Context, resource: AnyResource) -> bool:
     return cluster is not None and not cluster.deleting and allows_namespace(cluster, resource.namespace)
 
 
+async def read_namespace_uid(context: Context, namespace: str) -> str | None:
+    """The UID of a namespace; None if it is gone or is being deleted, so that no object can return to it."""
+    body = await context.kube.get("v1", "Namespace", None, namespace)
+    return None if body is None or "deletionTimestamp" in body["metadata"] else str(body["metadata"]["uid"])
+
+
 async def wait_out_graces(context: Context, without_successor: Iterable[AnyResource]) -> dict[Key, Exception]:
     """The errors with which those of these deleted objects wait that are in their grace period."""
     waiting = [resource for resource in without_successor if is_in_grace(context, resource)]

@@ -26,6 +26,7 @@ from sluice.engine.runtime.reconciler import Context, MeasuringReconciler, Outco
 from sluice.kafka.errors import BrokerStartingError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.observability.logs import reconcile_id
+from sluice.plan.group.deleted_group import list_sweep_keys
 from sluice.plan.hold.deletion_guard import POLICY, protection_of
 
 _LOG = logging.getLogger(__name__)
@@ -106,6 +107,7 @@ class ReconcileLoop:
             keys = [key for kind in self._reconcilers for key in self.context.index.keys(kind)]
             if any(protection_of(body) is not None for body in self.context.index.list("MessagingCluster")):
                 keys.append(POLICY)
+            keys += list_sweep_keys(self.context.index.list("MessagingCluster"))
             begun = asyncio.get_running_loop().time()
             due_at: Mapping[Lane, float] = defaultdict(lambda: begun + self._chance.uniform(0.0, spread))
             call_in_chunks(keys, lambda key: self._enqueue_at(key, due_at[self._lane(key)]))

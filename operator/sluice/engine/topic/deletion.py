@@ -30,6 +30,7 @@ from sluice.engine.topic.deletion_window_minimum_retention import (
     find_inherited_minimum_retentions,
     with_restored_status,
 )
+from sluice.engine.topic.implied_windows import find_awaited_namespace, needs_window
 from sluice.journal.audit_entries import AuditEntry
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.partition_ends import group_answers_by_topic
@@ -45,7 +46,7 @@ from sluice.plan.topic.adoption import has_open_creation, topic_origin
 from sluice.plan.topic.changes import is_reserved, kafka_name
 from sluice.plan.topic.deletion import TopicInKafka, describe_foreign_topic, describe_used_topic, explain_kept_topic
 from sluice.plan.topic.requesters import deleter_of
-from sluice.plan.window.deleted_topic import KIND, deleted_topic, deleted_topic_name, window_of
+from sluice.plan.window.deleted_topic import KIND, deleted_topic, deleted_topic_name, implies_window, window_of
 from sluice.plan.window.lookup import DeletionWindows, find_open_window
 from sluice.plan.window.minimum_retention import minimum_retentions_of
 
@@ -124,6 +125,8 @@ async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -
             _warn_of_kept_topic(context, topic, reasons_to_keep[topic.key], described.found[kafka_name(topic)])
         else:
             to_delete.append(topic)
+    to_delete, window_errors = await _open_implied_windows(context, cluster, admin, to_delete, described.found)
+    errors |= window_errors
     failures = await _delete_in_kafka(admin, to_delete, described.found)
 
     deleted = [topic for topic in to_delete if topic.key not in failures]
@@ -183,6 +186,36 @@ def _split_by_holds(
         else:
             held.append((topic, hold))
     return free, held
+
+
+async def _open_implied_windows(
+    context: Context,
+    cluster: Cluster,
+    admin: KafkaAdmin,
+    topics: Sequence[Topic],
+    described: Mapping[str, TopicDescription],
+) -> tuple[list[Topic], Errors]:
+    """Create DeletedTopics for the topics with records that Argo CD has pruned. Return the other Topics, and errors.
+
+    This comes last, so that a window only ever replaces a deletion, and never a reason to keep a topic.
+    """
+    tracked = [topic for topic in topics if implies_window(topic, cluster.spec)]
+    if not tracked:
+        return list(topics), {}
+    postponed = set[Key]()
+
+    async def open_window(topic: Topic) -> None:
+        description = described[kafka_name(topic)]
+        awaited = await find_awaited_namespace(context, cluster, topic)
+        if awaited is not None and await needs_window(context, cluster, admin, description):
+            with_id = _with_topic_id(topic, description)
+            await _create_deleted_topic(
+                context, cluster.key, cluster.spec, with_id, [], retained=False, awaited=awaited
+            )
+            postponed.add(topic.key)
+
+    errors = await collect_errors(tracked, open_window)
+    return [topic for topic in topics if topic.key not in postponed and topic.key not in errors], errors
 
 
 async def _delete_in_kafka(
@@ -399,7 +432,10 @@ async def _leave_deleted_topic(
     is_kept = why_kept is not None
     if minimums or not is_kept:
         with_id = _with_topic_id(topic, description)
-        await _create_deleted_topic(context, cluster.key, cluster.spec, with_id, minimums, retained=is_kept)
+        awaited = None if is_kept else await find_awaited_namespace(context, cluster, topic)
+        await _create_deleted_topic(
+            context, cluster.key, cluster.spec, with_id, minimums, retained=is_kept, awaited=awaited
+        )
 
 
 async def pass_minimum_retentions_on(context: Context, cluster: Cluster, keys: Sequence[Key]) -> Errors:
@@ -478,15 +514,17 @@ async def _create_deleted_topic(
     minimums: Sequence[Floor],
     *,
     retained: bool,
+    awaited: str | None = None,
 ) -> None:
     """Create the DeletedTopic that takes over a Topic's topic and its minimum retentions, unless it exists already.
 
     If the topic is ``retained``, the object only remembers the minimum retentions. Otherwise, it deletes the topic
     later, so it gets a finalizer. ``spec`` is the cluster's, or None if the cluster is gone or read-only.
+    ``awaited`` is the UID of the Topic's namespace, if the window is implied.
     """
     stored = (context.index.get(topic.key) or {}).get("spec") or topic.spec.manifest()
     now = context.clock().replace(microsecond=0)
-    body = deleted_topic(topic, stored, cluster, minimums, now, cluster_spec=spec, retained=retained)
+    body = deleted_topic(topic, stored, cluster, minimums, now, cluster_spec=spec, retained=retained, awaited=awaited)
     by = deleter_of(context.index.get(topic.key))
     if by is not None:
         body["spec"]["deletedBy"] = by

@@ -13,13 +13,14 @@ from typing import Final
 from sluice.api.base import API_VERSION
 from sluice.api.body import status_of
 from sluice.api.capabilities import Capability
-from sluice.api.deleted_topic import BEFORE_WINDOW, DeletedTopicStatus, Restoration
+from sluice.api.deleted_topic import AWAITS_NAMESPACE, BEFORE_WINDOW, DeletedTopicStatus, Restoration
 from sluice.api.objects import Cluster, DeletedTopic, Key, Topic, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_MS
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import get_readable
-from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.deletion_grace import read_namespace_uid
+from sluice.engine.runtime.errors import ChangedError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh, remove_finalizer
 from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.reconciler import Context, Outcome
@@ -169,6 +170,12 @@ class WindowSteps:
         """Record in the status that a Topic asks for a restore. From then on, the restore is always completed."""
         if self._window.status.restored is not None or (topic := self._find_restoring_topic()) is None:
             return
+        awaited = self._window.annotations.get(AWAITS_NAMESPACE)
+        if awaited and awaited != await read_namespace_uid(self._context, self._window.spec.former.namespace):
+            # A new namespace of the same name may have another owner, who has to ask for these records explicitly.
+            await self._annotate(AWAITS_NAMESPACE, None)
+            wake_topics(self._context, self._window)
+            raise ChangedError(str(self._window.key))
         await add_finalizer(self._context, topic)  # so that its deletion opens a window again
         starts = self._scan.topics.first_offsets(found)
         first = (await self._admin.each_batch_time(starts, {found.name: found})).all()
@@ -418,10 +425,13 @@ class WindowSteps:
     async def _annotate_for_backups(self, status: DeletedTopicStatus) -> None:
         note = status_recovery.backup_annotation(status)
         if note != self._window.annotations.get(BEFORE_WINDOW):
-            key = self._window.key
-            patch = {"metadata": {"uid": self._window.uid, "annotations": {BEFORE_WINDOW: note}}}
-            written = await self._context.kube.patch(API_VERSION, key.kind, key.namespace, key.name, patch)
-            self._context.index.put(written, quietly=True)
+            await self._annotate(BEFORE_WINDOW, note)
+
+    async def _annotate(self, name: str, value: str | None) -> None:
+        key = self._window.key
+        patch = {"metadata": {"uid": self._window.uid, "annotations": {name: value}}}
+        written = await self._context.kube.patch(API_VERSION, key.kind, key.namespace, key.name, patch)
+        self._context.index.put(written, quietly=True)
 
     async def _report(self, reason: Reason, message: str) -> None:
         self._window = await report_window(self._context, self._window, reason, message, self._now)

@@ -8,10 +8,11 @@ from typing import Any, Final
 from sluice.api.base import API_VERSION, GROUP, ClusterReference
 from sluice.api.choices import DeletionPolicy
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.deleted_topic import BEFORE_WINDOW, RESTORE_ANNOTATION, DeletedTopicSpec, FormerTopic
+from sluice.api.deleted_topic import AWAITS_NAMESPACE, BEFORE_WINDOW, RESTORE_ANNOTATION, DeletedTopicSpec, FormerTopic
 from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
 from sluice.api.objects import DeletedTopic, Key, Topic
+from sluice.plan.renames import IMPLIED_WINDOW, has_tracking_id
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.retention_classes import class_of
 from sluice.plan.window.minimum_retention import mark_minimum_retentions_left
@@ -33,12 +34,22 @@ def window_of(topic: Topic, cluster: MessagingClusterSpec) -> str | None:
     """A Topic's deletion window: the longer of its own and its class's. None if it has none, or retains its topic."""
     if topic.spec.deletion_policy is not DeletionPolicy.DELETE:
         return None
+    longest = max(_list_written_windows(topic, cluster), key=milliseconds, default=None)
+    return longest if longest is not None and milliseconds(longest) > 0 else None
+
+
+def implies_window(topic: Topic, cluster: MessagingClusterSpec) -> bool:
+    """Whether Argo CD tracks a Topic that deletes its topic, and nobody has chosen a window for it, not even ``0s``."""
+    deletes = topic.spec.deletion_policy is DeletionPolicy.DELETE
+    return deletes and has_tracking_id(topic.annotations) and not _list_written_windows(topic, cluster)
+
+
+def _list_written_windows(topic: Topic, cluster: MessagingClusterSpec) -> list[str]:
     class_ = class_of(topic.spec, cluster)
     # If the Topic's retention class no longer exists, the window that the status recorded replaces the class's.
     recorded = topic.status.deletion_window if topic.spec.retention is not None else None
     windows = (topic.spec.deletion_window, class_.deletion_window if class_ else recorded)
-    longest = max((window for window in windows if window is not None), key=milliseconds, default=None)
-    return longest if longest is not None and milliseconds(longest) > 0 else None
+    return [window for window in windows if window is not None]
 
 
 def deleted_topic_name(topic: Topic) -> str:
@@ -55,6 +66,7 @@ def deleted_topic(
     *,
     cluster_spec: MessagingClusterSpec | None,
     retained: bool,
+    awaited: str | None = None,
 ) -> dict[str, Any]:
     """Build the manifest of the DeletedTopic for a Topic that is being deleted, and whose status has a topic id.
 
@@ -63,12 +75,13 @@ def deleted_topic(
         cluster: the DeletedTopic is created in this cluster's namespace, to outlive the Topic's namespace.
         cluster_spec: the cluster's spec, unless the cluster is gone or read-only: then the topic is retained.
         retained: whether the topic stays permanently, so that only its minimum retentions are remembered.
+        awaited: the UID of the Topic's namespace, if the window is implied.
     """
     # The class may have gone with the Topic.
     class_ = (class_of(topic.spec, cluster_spec) if cluster_spec else None) or topic.status.retention
     window = None
     if cluster_spec is not None and not retained:
-        window = window_of(topic, cluster_spec) or "0s"
+        window = IMPLIED_WINDOW if awaited else window_of(topic, cluster_spec) or "0s"
     new_spec = DeletedTopicSpec(
         cluster_ref=ClusterReference(name=cluster.name, namespace=cluster.namespace),
         topic_name=kafka_name(topic),
@@ -88,7 +101,9 @@ def deleted_topic(
             config_keys=topic.status.config_keys,
         ),
     )
-    metadata = {"name": deleted_topic_name(topic), "namespace": cluster.namespace}
+    metadata: dict[str, Any] = {"name": deleted_topic_name(topic), "namespace": cluster.namespace}
+    if awaited:
+        metadata["annotations"] = {AWAITS_NAMESPACE: awaited}
     return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": new_spec.manifest()}
 
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from sluice.api.base import ANNOTATE_COMMAND
 from sluice.api.body import Body, spec_of, status_of
-from sluice.api.deleted_topic import RESTORE_ANNOTATION
+from sluice.api.deleted_topic import AWAITS_NAMESPACE, RESTORE_ANNOTATION
 from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
 from sluice.api.former_setting import FormerSetting
@@ -95,8 +95,12 @@ def inherited_minimum_retentions(
 
 
 def may_restore(window: DeletedTopic, namespace: str, annotations: Mapping[str, str]) -> bool:
-    """Whether a Topic in this namespace and with these annotations asks to restore the window's topic, and may."""
-    return namespace == window.spec.former.namespace and annotations.get(RESTORE_ANNOTATION) == window.name
+    """Whether a Topic in this namespace and with these annotations asks to restore the window's topic, and may.
+
+    Every Topic asks for a topic in an implied window. The window itself checks that the namespace is still the same.
+    """
+    asks = AWAITS_NAMESPACE in window.annotations or annotations.get(RESTORE_ANNOTATION) == window.name
+    return asks and namespace == window.spec.former.namespace
 
 
 def with_claimed_name(body: Body, windows: Iterable[DeletedTopic]) -> Body:

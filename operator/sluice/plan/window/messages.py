@@ -2,7 +2,7 @@
 
 from datetime import datetime, timedelta
 
-from sluice.api.deleted_topic import Restoration
+from sluice.api.deleted_topic import AWAITS_NAMESPACE, Restoration
 from sluice.api.objects import DeletedTopic, Key
 from sluice.plan.hold.held_topics import describe_held_topic
 from sluice.plan.text import format_count
@@ -43,10 +43,22 @@ def describe_open_window(window: DeletedTopic, until: datetime, unstopped: str) 
             f"Some {reset}. Sluice has turned off retention and compaction again. Stop the tool that changes these "
             "settings, such as Strimzi's Topic Operator, because each change also restarts the deletion window"
         )
+    undo = restore_command(window)
+    if AWAITS_NAMESPACE in window.annotations:
+        undo = f"apply the Topic again, or run {undo}"
     return (
         f"topic {spec.topic_name} is kept until {format_time(until)}{why}, and Sluice then deletes it. {producers}. "
         f"{records}. The offsets of {format_count(window.status.groups or 0, 'group')} are saved. To undo the "
-        f"deletion: {restore_command(window)}"
+        f"deletion: {undo}"
+    )
+
+
+def describe_impossible_window(name: str, why: str) -> str:
+    """The message of a deleted Topic whose implied deletion window Kafka doesn't allow."""
+    return (
+        f"topic {name} isn't deleted yet, because a topic with records gets a deletion window if Argo CD manages its "
+        f"Topic, and Sluice can't start that window: {why}. Grant Sluice the ACLs for deletion windows. Alternatively, "
+        "set spec.deletionWindow: 0s in this Topic to delete the topic now, or spec.deletionPolicy: Retain to keep it"
     )
 
 
