@@ -88,7 +88,7 @@ async def narrow_range(
 
     finder = _OffsetFinder(brokers, in_kafka, asked)
     starts = await finder.find_starts(from_ms)
-    ends, may_miss_late = await finder.find_ends(None if whole.read_to_end else to_ms, request.model.lateness_seconds)
+    ends, may_miss_late = await finder.find_ends(to_ms, request.model.lateness_seconds, read_to_end=whole.read_to_end)
     ends_after_last = request.ends_at_latest or any(ends[place] > span.end for place, span in in_kafka.items())
     narrowed = replace(
         whole,
@@ -191,11 +191,14 @@ class _OffsetFinder:
         undated = await find_undated_partitions(self._sampler.read_at, at_time)
         return _RangeStarts(starts, deleted, undated)
 
-    async def find_ends(self, to_ms: int | None, lateness_seconds: int) -> tuple[dict[TopicPartition, int], bool]:
+    async def find_ends(
+        self, to_ms: int | None, lateness_seconds: int, *, read_to_end: bool
+    ) -> tuple[dict[TopicPartition, int], bool]:
         """Return the offsets at which reading stops, and whether records of the range may have arrived after them.
 
         Timestamps can be out of order. So for a range that ends at the time ``to_ms``, the search for each end starts
-        ``lateness_seconds`` later, and samples the records from there on.
+        ``lateness_seconds`` later, and samples the records from there on. With ``read_to_end``, samples aren't
+        enough: reading stops early only if all later records were seen.
         """
         ends = {
             place: self._kept[place].end if bounds.to_offset is None else bounds.to_offset
@@ -212,6 +215,7 @@ class _OffsetFinder:
             if begin < span.end:
                 candidates[place] = EndCandidate(begin, span.end, to_ms, late_ms)
         tails = await read_range_ends(self._sampler.read_at, candidates, 1)
+        tails = {place: tail for place, tail in tails.items() if tail.certain or not read_to_end}
         ends |= {place: tail.end for place, tail in tails.items()}
         may_miss_late = any(not tail.certain and tail.end < self._kept[place].end for place, tail in tails.items())
         return ends, may_miss_late

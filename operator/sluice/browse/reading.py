@@ -153,9 +153,14 @@ async def resolve_range(
 
 
 def _note_open_transactions(found: ResolvedRange, offsets: Mapping[int, PartitionOffsets]) -> ResolvedRange:
-    """Mark the range as pinned if an open transaction is the reason that it ends where it does."""
+    """Mark the range as pinned if an open transaction may hide some of its records."""
     ends = {span.partition: span.end for span in found.spans}
-    pinned = [str(number) for number, own in offsets.items() if ends[number] == own.stable and own.stable < own.end]
+    needs_late = found.to_ms is not None and found.read_to_end
+    pinned = [
+        str(number)
+        for number, own in offsets.items()
+        if own.stable < own.end and (needs_late or ends[number] == own.stable)
+    ]
     if not pinned:
         return found
     open_in = f"a transaction is open in {name_items('partition', pinned)}"

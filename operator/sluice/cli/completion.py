@@ -102,7 +102,7 @@ def _complete_flag(options: Sequence[Any], typed: str) -> list[str]:
     flags = []
     for option in options:
         first_sentence = (option.help or "").partition(". ")[0]
-        flags += [f"{flag}\t{first_sentence}" for flag in option.opts]
+        flags += [f"{flag}\t{first_sentence}" for flag in (*option.opts, *option.secondary_opts)]
     return _offer([*flags, "--help\tShow the help."], typed)
 
 

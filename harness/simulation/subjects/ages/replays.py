@@ -59,7 +59,7 @@ class AgedReplays(Subject):
             simulation.violate("a replay ends", simulation.get_condition(key))
         status = simulation.get_status(key)
         if status.get("phase") == "Completed":
-            is_told = bool(list_warned(status, "TombstonesMissing"))
+            is_told = bool(list_warned(status, "TombstonesMayBeMissing"))
             for partition in target.partitions:
                 contents = map(read_content, partition.records())
                 self._compare_partition("a ReplayJob", (name, partition.index), contents, is_told=is_told)

@@ -112,14 +112,15 @@ class ArchiveReplays(Subject):
                 if not is_in_range:
                     simulation.violate("a replay copies only its range", f"{replay.key}: {one}")
             elif is_in_range and one.lost == math.inf and not simulation.expiry.may_be_erased(source, one):
-                # An open transaction ends a range, and lasts for a minute at most.
-                is_early = record.appended < replay.applied and not any(
-                    other.batch.transactional and other.record.appended > replay.applied - 120
-                    for other in source.written[partition]
-                )
                 is_between = bool(copied) and copied[0].record.offset < record.offset < copied[-1].record.offset
                 is_live = source.topic.kafka is replay.kafka and min(one.removed, source.deleted) == math.inf
                 is_there = one.is_readable or is_live
+                # A transaction lasts for a minute at most. If its topic is gone, the archive ends before it.
+                is_held_back = not is_live and any(
+                    other.batch.transactional and other.record.appended > replay.applied - 120
+                    for other in source.written[partition]
+                )
+                is_early = record.appended < replay.applied and not is_held_back
                 if (is_early or is_between) and is_there and one.cause != "compaction":
                     simulation.violate("a completed replay has copied its whole range", f"{replay.key} lacks {one}")
                 if is_between and not is_told and one.cause != "compaction":

@@ -88,7 +88,12 @@ class Copying(Subject):
         1.5,
         always=True,
         when=lambda copying, **_: LONG_SOURCE not in copying.simulation.kafka.topics,
-        fields=({}, *[{"latenessSeconds": 6 * 3600}] * 2, *[{"readToEnd": True}] * 2),
+        fields=(
+            {},
+            *[{"latenessSeconds": 6 * 3600, "readToEnd": False}] * 2,
+            {"readToEnd": False},
+            {"readToEnd": True},
+        ),
         stragglers=((), (0,), (1,), (2,), (0, 1)),
     )
     def copy_from_long_log(self, fields, stragglers):
@@ -177,6 +182,7 @@ class Copying(Subject):
         run = self.last = CopyRun(simulation, name, spec, self.observe())
         is_planned = self._plan(run, self._chance.randint(1, 30) if fault == "kill operator" else None)
         if transaction:
+            simulation.wait(3)  # so that a worker has to wait for it
             simulation.kafka.commit(transaction)
         if not is_planned:
             run.check_nothing_written(self.topics.read_targets(), "a refused replay copies nothing")

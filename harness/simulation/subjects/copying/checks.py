@@ -28,9 +28,9 @@ class CopyRun:
 
     def check_refusal(self, message):
         """``message``: that of the API server, or of the ReplayJob."""
-        if not self.prediction.refusals:
+        if not self.prediction.refusals and not any(code in message for code in self.prediction.doubts):
             self._violate("a valid replay isn't refused", message)
-        if not any(re.search(cause, message) for cause in self.prediction.refusals):
+        if not any(re.search(cause, message) for cause in (*self.prediction.refusals, *self.prediction.doubts)):
             self._violate("a refusal names its cause", f"{message} has none of {self.prediction.refusals}")
 
     def check_plan(self):
@@ -191,8 +191,6 @@ class CopyRun:
             could_know = span.start.by == "offset" or log.first_ms is None or log.first_ms >= span.start.value
             if span.start.value > -math.inf and could_know and any(map(span.has, log.deleted)):
                 causes.append("deleted")
-            if span.end.by == "offset" and any(map(span.has, log.held_back)):
-                causes.append("transaction")
             if span.place in self._unread:
                 causes.append(f"offset {self._unread[span.place]}")
             if missing := [cause for cause in causes if cause not in self.attempt.message]:
@@ -203,7 +201,7 @@ class CopyRun:
         chosen, records = self.spec["source"]["range"], self.situation.sources[span.source][span.partition].records
         late_ms = span.end.value + chosen.get("latenessSeconds", 3600) * 1000
         rest = [record for record in records if record.offset >= offset]
-        if span.end.by != "timestamp" or chosen.get("readToEnd"):
+        if span.end.by != "timestamp" or chosen.get("readToEnd") is not False:
             self._violate("a replay reads as far as its spec says", f"{span.place} is unread from {offset}")
         if not any(record.timestamp >= late_ms and record.offset <= offset for record in records):
             self._violate("a replay reads as far as its spec says", f"nothing up to {offset} is late enough")

@@ -20,17 +20,17 @@ class SourceLog(NamedTuple):
     """A partition of a source.
 
     Attributes:
-        records: those that a ``read_committed`` consumer gets.
+        records: those that a ``read_committed`` consumer gets, once the open transaction is committed.
         first_ms: the timestamp of the first record that is left, even if it was aborted.
         deleted: the records that were before ``start``.
-        held_back: the records from the beginning of an open transaction on.
+        has_undated: whether any record has no timestamp, even if it was aborted.
     """
 
     records: list
     start: int
     first_ms: int | None
     deleted: list
-    held_back: list
+    has_undated: bool
 
 
 class TargetTopic(NamedTuple):
@@ -99,6 +99,7 @@ class Prediction:
 
     Attributes:
         refusals: a regular expression for each reason to refuse the spec. If there is one, the rest means nothing.
+        doubts: the codes of risks for which the spec may be refused, depending on what a plan samples.
         copies: by span, what is written, in this order.
         failures: by span, the offset of each record that ends the replay, with the reason of the condition.
         counts: fields of ``status.progress``.
@@ -106,6 +107,7 @@ class Prediction:
     """
 
     refusals: list = field(default_factory=list)
+    doubts: list = field(default_factory=list)
     copies: dict = field(default_factory=dict)
     failures: dict = field(default_factory=dict)
     counts: Counter = field(default_factory=Counter)
@@ -121,6 +123,10 @@ def predict(name, spec, situation, unread=()):
     prediction = Prediction()
     spans = _list_spans(spec, situation, prediction.refusals)
     prediction.refusals += _list_target_refusals(spec, situation, spans)
+    for span in spans:
+        for code, is_certain in _list_range_risks(spec, span, situation):
+            if code not in spec.get("accept", ()):
+                (prediction.refusals if is_certain else prediction.doubts).append(code)
     if not prediction.refusals:
         for span in spans:
             end = dict(unread).get(span.place, math.inf)
@@ -235,6 +241,22 @@ def _needs_all_records(spec, start, situation):
     if spec["source"].get("onExpired") == "Skip":
         return False
     return "snapshotAt" in start or ("snapshot" in start and not _find_snapshot(start, situation).is_of_rewind)
+
+
+def _list_range_risks(spec, span, situation):
+    """The code of each risk of a partition's range, and whether a plan is certain to find it."""
+    log, start, end = situation.sources[span.source][span.partition], span.start, span.end
+    is_by_time = start.by == "timestamp"
+    if log.start > 0 and spec["source"].get("onExpired") != "Skip":
+        if is_by_time:  # the sources keep their records for ever, so no retention explains a deletion
+            has_no_older = log.first_ms is None or log.first_ms >= start.value
+            yield "StartDeleted", has_no_older and any(map(span.has, log.deleted))
+        elif 0 < start.value < min(log.start, end.value if end.by == "offset" else math.inf):
+            yield "StartDeleted", True
+    if is_by_time and log.has_undated:
+        yield from (("UndatedRecords", False), ("EmptyUndatedRange", False))
+    if end.by == "timestamp" and end.value > (situation.now + to_seconds("1d")) * 1000:
+        yield "EndNotReached", True
 
 
 def _list_target_refusals(spec, situation, spans):

@@ -36,6 +36,7 @@ _WAYS_TO_RECOGNIZE = (
     {"by": "Field", "field": "value.order.id"},
     {"by": "Field", "field": "value['order-id']"},
 )
+_RISKS_OF_STARTS = frozenset({"StartDeleted", "UndatedRecords", "EmptyUndatedRange"})
 _TRIES = 4
 _FEWEST_RECORDS = 4
 
@@ -131,9 +132,12 @@ class SpecDrawer:
                 )
 
     def _change_source(self, changes):
-        """The change, with the confirmation that a start at a snapshot needs if its records are deleted."""
-        refusals = self._predict(merge_patch(self._spec, {"source": changes})).refusals
-        return {"source": changes | ({"onExpired": "Skip"} if any("onExpired" in one for one in refusals) else {})}
+        """The change, with the confirmations that its start needs if records are deleted or have no timestamp."""
+        prediction = self._predict(merge_patch(self._spec, {"source": changes}))
+        if any("onExpired" in one for one in prediction.refusals):
+            changes = changes | {"onExpired": "Skip"}
+        risks = _RISKS_OF_STARTS.intersection([*prediction.refusals, *prediction.doubts])
+        return {"source": changes} | ({"accept": sorted({*risks, *self._spec.get("accept", ())})} if risks else {})
 
     def _change_entry(self, index, changes):
         entries = self._spec["source"]["topics"]
@@ -220,7 +224,7 @@ class SpecDrawer:
                 start_one_at({"offset": 6}, {"to": dict.fromkeys(_FORMS) | {"offset": 5}}),
                 {"source": {"range": {"partitions": [1, 2]}}},
                 {"source": {"range": {"latenessSeconds": 0}}},
-                {"source": {"onExpired": "Fail"}},
+                {"source": {"onExpired": "Fail"}, "accept": None},
                 {"target": renamed},
                 {"target": {"partitioning": "Explicit", "partition": None, "partitions": [{"source": 0, "target": 3}]}},
                 {"ordering": "Refuse"},

@@ -123,11 +123,11 @@ class CopiedTopics:
     def _read_source(self, log):
         written = log.records(committed=False)
         return SourceLog(
-            records=log.records(),
+            records=log.records() + [record for record in written if record.offset >= log.stable_end],
             start=log.start,
             first_ms=written[0].timestamp if written else None,
             deleted=list(self._deleted[log.place]),
-            held_back=[record for record in written if record.offset >= log.stable_end],
+            has_undated=any(record.timestamp == NO_TIMESTAMP for record in written),
         )
 
     def _fill_source(self, source, partition):

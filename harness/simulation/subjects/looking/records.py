@@ -45,7 +45,7 @@ RANGES = {
     "": (None, None),
     "--from 1h": (1, None),
     "--from 100h --to 1h": (100, 1),
-    "--to 1h --read-to-end": (None, 1),
+    "--to 1h --no-read-to-end": (None, 1),
     "--from offset:4": (None, None),
     "--from 0:4": (None, None),
     "--partition 0 --from 1h": (1, None),
@@ -93,7 +93,7 @@ class Records(Subject):
         flags = shlex.split(f"{selection} {within}")
         if and_then == "stop at 2":
             flags += ["--limit", "2"]
-        cuts = self._find_cuts(name, until) if "--read-to-end" not in within else {}
+        cuts = self._find_cuts(name, until) if "--no-read-to-end" in within else {}
         look = simulation.person.run(name, meanwhile, "topic", "search", name, *flags, "-o", "json")
         shown = simulation.person.read_records(look)
 
@@ -146,6 +146,11 @@ class Records(Subject):
         simulation.kafka.create_topic(target, len(look.after.spans), {"retention.ms": "-1"}, replicas=1)
         line = next(line for line in look.result.stderr.splitlines() if line.startswith("  kubectl sluice "))
         words = [target if word in ("NAME", "TARGET") else word for word in shlex.split(line)[2:]]
+        # The search has reported these gaps, and its user wants the records that it has found all the same.
+        if "is deleted" in look.result.stderr and "--skip-expired" not in words:
+            words.append("--skip-expired")
+        if "have no timestamp" in look.result.stderr:
+            words += ["--accept", "UndatedRecords"]
         result, attempt = simulation.workers.create_by_command(target, {}, *words)
         for _ in range(10):
             if attempt and attempt.phase not in ENDED:

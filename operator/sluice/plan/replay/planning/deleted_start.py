@@ -33,10 +33,10 @@ def find_deleted_records(asked: Mapping[int, AskedBounds], observed: PlanInput) 
                 deleted[place] = DeletedRecords(range(partition.earliest), round_to_ms(bounds.from_time))
         elif bounds.waiting and bounds.from_offset == 0:
             continue  # no Redrive has read any dead letter yet, so nobody has asked for that offset
-        elif bounds.from_offset == bounds.to_offset:
-            continue  # the range starts at the edge of the partition, or has no length
-        elif bounds.from_offset is not None and bounds.from_offset < partition.earliest:
-            deleted[place] = DeletedRecords(range(bounds.from_offset, partition.earliest))
+        elif bounds.from_offset is not None:
+            end = partition.earliest if bounds.to_offset is None else min(partition.earliest, bounds.to_offset)
+            if bounds.from_offset < end:
+                deleted[place] = DeletedRecords(range(bounds.from_offset, end))
     return deleted
 
 
