@@ -241,6 +241,13 @@ class ReplayPlan(Model):
             "Targets that aren't listed use `Murmur2`."
         ),
     )
+    tombstone_targets: list[str] | None = Field(
+        default=None,
+        description=(
+            "With a filter on values or headers: the compacted targets, which also get the tombstones of the keys that "
+            "the filter selects."
+        ),
+    )
     expression_rules: int | None = Field(
         default=None,
         description=(

@@ -30,6 +30,7 @@ _OPTIONAL: Final = (
     "bookmarks",
     "standby",
     "gaps",
+    "tombstone_targets",
 )
 
 
@@ -202,6 +203,8 @@ class Assignment:
     standby: StandbyCopy | None = None
     gaps: RangesByPartition = field(default_factory=dict, hash=False)
     """The offsets within the slices that a Redrive leaves out, because their dead letters are no longer waiting."""
+    tombstone_targets: tuple[str, ...] = ()
+    """Targets that also get the tombstones of the keys that the filter selects."""
 
     def owner(self, shard: int) -> PartitionOwner | None:
         """Owner of the positions that ``shard`` may resume from; None before the first reassignment."""
@@ -218,8 +221,9 @@ class Assignment:
 
     def rules_of(self, s: Slice) -> RecordRules:
         """Rules for a slice's records."""
-        schemas = self.routes[s.topic].schemas
-        return self.rules if schemas is None else self.rules.by(schemas)
+        route = self.routes[s.topic]
+        rules = self.rules if route.schemas is None else self.rules.by(route.schemas)
+        return replace(rules, keeps_tombstones=True) if route.target in self.tombstone_targets else rules
 
     def list_sharing_shards(self, shard: int) -> list[int]:
         """The other shards, if they may write to the same target partitions as ``shard``."""
@@ -281,6 +285,7 @@ class Assignment:
                 "left": tuple(value.get("left", ())),
                 "leader_epochs": tuple(value.get("leader_epochs", ())),
                 "compacted": tuple(value.get("compacted", ())),
+                "tombstone_targets": tuple(value.get("tombstone_targets", ())),
                 "archive": _archive(value.get("archive")),
                 "bookmarks": tuple(map(tuple, value.get("bookmarks", ()))),
                 "standby": _standby(value.get("standby")),

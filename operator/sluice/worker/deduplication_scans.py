@@ -5,9 +5,11 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace
+from itertools import groupby
 from typing import TYPE_CHECKING
 
 from sluice.concurrent_tasks import run_concurrently
+from sluice.kafka.records.batch import RecordBatch
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.plan.topic_partition import TopicPartition
@@ -33,7 +35,8 @@ class ScanCallbacks:
 class PartitionScan:
     """A scan of one partition from ``position`` to the end of ``selection``. ``take`` receives the records.
 
-    Records of the producers ``without`` are passed over. ``follow`` as in `PartitionCopy`.
+    Records of the producers ``without`` go to ``take_without`` instead, or are passed over.
+    ``follow`` as in `PartitionCopy`.
     """
 
     topic_id: str
@@ -42,6 +45,7 @@ class PartitionScan:
     selection: PartitionSelection
     take: Callable[[RecordColumns, Mask], None]
     without: frozenset[int] = frozenset()
+    take_without: Callable[[RecordColumns, Mask], None] | None = None
     follow: Follow | None = None
 
     @property
@@ -57,12 +61,16 @@ class PartitionScan:
         selection, before = self.selection, self.position
         if self.follow is not None:
             selection = replace(selection, end=await self.follow(part.records, before, part.aborted))
-        for batches, position, following in selection.groups(part.records, before, part.aborted, self.without):
-            if batches:
-                for columns, there in selection.opened_in_parts(batches, position):
-                    self.take(columns, there)
+        unread = self.without if self.take_without is None else frozenset()
+        for batches, position, following in selection.groups(part.records, before, part.aborted, unread):
+            for take, some in groupby(batches, self._choose_receiver):
+                for columns, there in selection.opened_in_parts(list(some), position):
+                    take(columns, there)
                     await asyncio.sleep(0)
             self.position = following
+
+    def _choose_receiver(self, batch: RecordBatch) -> Callable[[RecordColumns, Mask], None]:
+        return self.take_without if self.take_without is not None and batch.producer_id in self.without else self.take
 
 
 async def run_scans(

@@ -1,17 +1,21 @@
 """The keys that a worker has seen in its partitions and in the target. They are read once, and kept across sessions."""
 
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.topic_partition import TopicPartition
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.deduplication_scans import PartitionScan, ScanCallbacks, resume_scans, run_scans
-from sluice.worker.partition import PartitionCopy
+from sluice.worker.partition import BatchDestination, PartitionCopy
 from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.deduplication_hash_table import EntryBudget
 from sluice.worker.selection.pass_through_or_repack import PartitionSelection
-from sluice.worker.selection.record_rules import RecordRules
+from sluice.worker.selection.record_rules import NO_RULES, RecordRules
+from sluice.worker.selection.tombstones import TombstoneKeeper, learn_copies, learn_others
 from sluice.worker.source import BatchSource, SearchableSource
 
 _ANY_SIZE: Final = 2**31 - 1
@@ -25,6 +29,10 @@ class SeenKeys:
         self._room = EntryBudget()
         self._deduplicators: dict[TopicPartition, Deduplicator] = {}
         self._reached: dict[TopicPartition, int] = {}
+        # How far the scans for tombstones have read the source and the target. Both end before anything is copied.
+        self._reached_for_tombstones: dict[TopicPartition, int] = {}
+        self._reached_for_deleted_keys: dict[TopicPartition, int] = {}
+        self._knows_deleted_keys = False
 
     def of(self, source: TopicPartition, rules: RecordRules) -> Deduplicator:
         """Deduplication state of a partition whose records follow ``rules``."""
@@ -41,7 +49,55 @@ class SeenKeys:
         Of the range only what isn't copied yet matters: a record is its key's last if no later one follows it.
         """
         left = [p for p in partitions if not p.done]
+        if not self._knows_deleted_keys:
+            keepers = {p: keeper for p in left if (keeper := self._deduplicators[p.source].tombstones) is not None}
+            await self._learn_tombstones(source, keepers, watch)
+            if watch.goes_on():
+                await self._learn_deleted_keys(target, keepers, watch)
+            self._knows_deleted_keys = watch.goes_on()
         await run_concurrently(self._learn_ranges(source, left, watch), self.learn_target(target, left, watch))
+
+    async def _learn_tombstones(
+        self, source: BatchSource, partitions: Iterable[PartitionCopy], watch: ScanCallbacks
+    ) -> None:
+        """Scan the rest of the range for tombstones, without evaluating the filter."""
+        scans = [
+            PartitionScan(
+                topic_id=p.route.source_id,
+                place=p.source,
+                position=p.position,
+                selection=replace(p.selection, rules=NO_RULES),
+                take=self._deduplicators[p.source].learn_tombstones,
+            )
+            for p in partitions
+        ]
+        await resume_scans(source, scans, self._reached_for_tombstones, self._limits, watch)
+
+    async def _learn_deleted_keys(
+        self, target: SearchableSource, keepers: Mapping[PartitionCopy, TombstoneKeeper], watch: ScanCallbacks
+    ) -> None:
+        """Scan the partitions of the target in which the tombstones of the range could delete a key."""
+        senders: defaultdict[BatchDestination, list[PartitionCopy]] = defaultdict(list)
+        for p, keeper in keepers.items():
+            keeper.finish_range()
+            for destination in p.destinations if keeper else ():
+                senders[destination].append(p)
+        scans = []
+        for (place, topic_id), partitions in senders.items():
+            # Another worker's open transaction may precede records that this worker's predecessor has committed.
+            end = await target.high_watermark(place)
+            receivers = [keepers[p] for p in partitions]
+            scan = PartitionScan(
+                topic_id=topic_id,
+                place=place,
+                position=await target.first_offset(place) or 0,
+                selection=_select_all(place, end),
+                take=partial(learn_others, receivers),
+                without=frozenset(own for p in partitions for own in self._deduplicators[p.source].own),
+                take_without=partial(learn_copies, receivers),
+            )
+            scans.append(scan)
+        await resume_scans(target, scans, self._reached_for_deleted_keys, self._limits, watch)
 
     async def _learn_ranges(
         self, source: BatchSource, partitions: Sequence[PartitionCopy], watch: ScanCallbacks
@@ -80,15 +136,12 @@ class SeenKeys:
                 # The first scan skips records that are older than the replay's range, unless the rules need them.
                 start = await target.first_offset(place, None if deduplicator.scans_older else p.selection.from_ms)
                 start = end if start is None else start
-            selection = PartitionSelection(
-                end=end, from_ms=None, to_ms=None, max_batch_bytes=_ANY_SIZE, where=str(place)
-            )
             own = frozenset(deduplicator.own)
             scan = PartitionScan(
                 topic_id=p.route.target_id,
                 place=place,
                 position=start,
-                selection=selection,
+                selection=_select_all(place, end),
                 take=deduplicator.learn_target,
                 without=own,
             )
@@ -98,3 +151,7 @@ class SeenKeys:
         finally:
             for deduplicator, scan in scans:
                 deduplicator.scanned = max(scan.position, deduplicator.scanned or 0)
+
+
+def _select_all(place: TopicPartition, end: int) -> PartitionSelection:
+    return PartitionSelection(end=end, from_ms=None, to_ms=None, max_batch_bytes=_ANY_SIZE, where=str(place))

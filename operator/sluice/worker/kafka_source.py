@@ -20,6 +20,7 @@ from sluice.kafka.wire.fetch_loop import (
     BatchSampler,
     fetch_partitions,
     first_time,
+    list_offsets,
     offset_at,
     offsets_for_time,
 )
@@ -124,6 +125,10 @@ class KafkaSource:
     async def end_offset(self, place: TopicPartition) -> int:
         with as_session_errors():
             return await offset_at(self._cluster, place, LATEST) or 0
+
+    async def high_watermark(self, place: TopicPartition) -> int:
+        with as_session_errors():
+            return int((await list_offsets(self._cluster, [place], LATEST, stable=False))[place].offset)
 
     async def first_time(self, place: TopicPartition) -> int | None:
         with as_session_errors():

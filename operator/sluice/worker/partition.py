@@ -232,7 +232,7 @@ class PartitionCopy(Outbox):
 
     def as_position(self) -> Position:
         """The position to commit."""
-        own = self.deduplicator.own if self.deduplicator is not None and self.deduplicator.scans_target else ()
+        own = self.deduplicator.own if self.deduplicator is not None and self.deduplicator.needs_own else ()
         reached = self.clock.reached(time.monotonic())
         epoch = self.selection.epochs.before(self.position)
         return Position(

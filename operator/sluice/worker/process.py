@@ -128,7 +128,7 @@ class Worker:
         self._retries = Retries(assignment.limits.stall_seconds)
         self._pipes = None if assignment.source.tls or assignment.target.tls else Pipes()
         self._seen_keys: SeenKeys | None = None
-        if assignment.rules.remembers:
+        if assignment.rules.remembers or assignment.tombstone_targets:
             from sluice.worker.deduplication_state import SeenKeys  # late: it loads numpy
 
             self._seen_keys = SeenKeys(assignment.limits)

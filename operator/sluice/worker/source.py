@@ -98,5 +98,8 @@ class SearchableSource(BatchSource, Protocol):
     async def end_offset(self, place: TopicPartition) -> int:
         """The offset up to which a partition can be read now."""
 
+    async def high_watermark(self, place: TopicPartition) -> int:
+        """The end of a partition, including the records that open transactions still hold back."""
+
     async def first_time(self, place: TopicPartition) -> int | None:
         """The time of a partition's first record, in Unix milliseconds; None if it is empty."""

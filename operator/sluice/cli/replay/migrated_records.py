@@ -55,7 +55,7 @@ async def read_migrated_records(job: ReplayJob, plan: ReplayPlan, flags: AccessF
             target = await _find_schema(to, job, destination_cluster(spec), planned.target, planned.target_schema_hash)
             ranges = [partition for partition in plan.partitions if partition.topic in (None, planned.source)]
             batches = await _read_samples(to.session, plan, planned, ranges)
-            found += await asyncio.to_thread(_migrate, spec, source, target, batches)
+            found += await asyncio.to_thread(_migrate, spec, plan, source, target, batches)
     return found
 
 
@@ -131,10 +131,10 @@ async def _read_samples(
 
 
 def _migrate(
-    spec: ReplayJobSpec, source: Schema, target: Schema, batches: tuple[DryRunBatch, ...]
+    spec: ReplayJobSpec, plan: ReplayPlan, source: Schema, target: Schema, batches: tuple[DryRunBatch, ...]
 ) -> list[MigratedRecord]:
     mappings = map_versions(spec, source, target, {}, shared_registry=True)  # keys aren't shown
-    rules = build_trial_rules(spec, Schemas(target, source, target, mappings=mappings))
+    rules = build_trial_rules(spec, plan, Schemas(target, source, target, mappings=mappings))
     result = run_trial(DryRunInput({spec.source.topic: rules}, batches, full=True))
     if result.problem is not None and not result.migrated:
         raise BrowseError(result.problem)

@@ -92,6 +92,7 @@ def build_assignment(
         skip_expired=job.spec.source.on_expired is OnExpired.SKIP,
         leader_epochs=tuple(leader_epochs),
         gaps=read_gaps(plan),
+        tombstone_targets=tuple(plan.tombstone_targets or ()),
     )
 
 

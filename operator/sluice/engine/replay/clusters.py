@@ -28,7 +28,7 @@ def worker_clusters(job: ReplayJob) -> tuple[WorkerCluster, ...]:
     spec = job.spec
     target = destination_cluster(job.spec)
     sources = tuple(spec.sources)
-    others = extra_read_topics(spec)
+    others = extra_read_topics(spec, job.status.plan)
     writes = tuple(written_topics(spec))
     if not commits_in_target(spec):
         return (WorkerCluster(cluster=target, reads=(*sources, *others), writes=writes, watched=watched_group(spec)),)

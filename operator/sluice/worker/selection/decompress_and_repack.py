@@ -110,7 +110,10 @@ class BatchOpener:
         fetched = self._scan(batches)
         columns, in_range, selected, nowhere, problems = self._select(fetched, batches, position)
         try:
-            sifted = self.deduplicator.sift(columns, selected) if self.deduplicator is not None else keep_all(selected)
+            if self.deduplicator is None:
+                sifted = keep_all(selected)
+            else:
+                sifted = self.deduplicator.sift_with_tombstones(columns, selected, in_range)
         except CorruptBatchError as error:
             raise self._locate_error(error, batches) from None
         # These are dead letters whose original record is gone. They are passed on, so that routing counts them.
@@ -274,7 +277,9 @@ class BatchOpener:
             selected = compile_matcher(self.rules).select(columns, among)
             if self.rules.expression is not None:
                 evaluator = compile_expressions(self.rules.expression, self.rules.read_by)
-                selected, problems = evaluator.select(columns, selected, self._partition, self.where)
+                selected, problems = evaluator.select(
+                    columns, selected, self._partition, self.where, spares_tombstones=self.rules.keeps_tombstones
+                )
         except CorruptBatchError as error:
             raise self._locate_error(error, batches) from None
         return columns, in_range, selected, nowhere, problems

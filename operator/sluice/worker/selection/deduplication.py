@@ -20,9 +20,16 @@ from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import MAGIC, PREFIX
 from sluice.schema.schema import Schema
 from sluice.worker.selection.decode_by_schema_version import apply_each, compile_versions, parse_json
-from sluice.worker.selection.deduplication_hash_table import LOWEST, KeyTable, OffsetSet, hash_values
+from sluice.worker.selection.deduplication_hash_table import (
+    LOWEST,
+    KeyTable,
+    OffsetSet,
+    hash_keyed_records,
+    hash_values,
+)
 from sluice.worker.selection.key_and_header_match import compile_matcher
 from sluice.worker.selection.record_rules import RecordRules
+from sluice.worker.selection.tombstones import TombstoneKeeper
 
 _MOST_DIGITS: Final = 18
 _UNKNOWN_AGE: Final = np.iinfo(np.int64).max
@@ -67,6 +74,7 @@ class Deduplicator:
         self._latest = KeyTable(take) if rules.latest_per_key else None
         self._newest = KeyTable(take) if rules.skip_superseded else None
         self._copied = OffsetSet(take) if rules.skip_present and self._identity is None else None
+        self.tombstones = TombstoneKeeper(rules, take) if rules.keeps_tombstones else None
         self.own: set[int] = set()
         self.scanned: int | None = None
 
@@ -81,6 +89,11 @@ class Deduplicator:
         return self._newest is not None or self._identity is not None or self._copied is not None
 
     @property
+    def needs_own(self) -> bool:
+        """Whether ``own`` has to be committed with the position, because later workers read the target."""
+        return self.scans_target or self.tombstones is not None
+
+    @property
     def scans_older(self) -> bool:
         """Whether the target's scan must include records older than the replay's time range."""
         return self._identity is not None
@@ -88,13 +101,20 @@ class Deduplicator:
     def learn_range(self, columns: RecordColumns, wanted: Mask) -> None:
         """Remember each key's last offset among the ``wanted`` records of the range. Raises as `EntryBudget.take`."""
         if self._latest is not None:
-            keyed, hashes = _keys(columns, wanted)
+            keyed, hashes = hash_keyed_records(columns, wanted)
             self._latest.add(hashes, columns.offsets[keyed])
+
+    def learn_tombstones(self, columns: RecordColumns, in_range: Mask) -> None:
+        """Remember the keys that the records ``in_range`` delete. Raises as `EntryBudget.take`."""
+        if self.tombstones is not None:
+            tombstones = self.tombstones.find_tombstones(columns, in_range)
+            self.tombstones.learn_range(columns, tombstones)
+            self.learn_range(columns, tombstones)  # a deleted key has no latest value
 
     def learn_target(self, columns: RecordColumns, there: Mask) -> None:
         """Remember keys, ids or source offsets of the target's records ``there``. Raises as `EntryBudget.take`."""
         if self._newest is not None:
-            keyed, hashes = _keys(columns, self._matcher.by_key(columns, there))  # no other key can be superseded
+            keyed, hashes = hash_keyed_records(columns, self._matcher.by_key(columns, there))  # others don't matter
             times = columns.timestamps[keyed]
             self._newest.add(hashes, np.where(times < 0, _UNKNOWN_AGE, times))
         if self._identity is not None:
@@ -106,6 +126,19 @@ class Deduplicator:
             source_offsets = [offset for a, b in places if (offset := self._offset(columns.data[a:b])) is not None]
             self._copied.add(np.array(source_offsets, np.int64))
 
+    def sift_with_tombstones(self, columns: RecordColumns, wanted: Mask, in_range: Mask) -> SiftedRecords:
+        """As `sift`, and add those tombstones ``in_range`` that a compacted target needs."""
+        sifted = self.sift(columns, wanted)
+        if not self.tombstones:
+            return sifted
+        kept = self.tombstones.select(columns, in_range & ~wanted, sifted.wanted)
+        if not kept.any():
+            return sifted
+        more = self.sift(columns, kept)
+        return SiftedRecords(
+            sifted.wanted | more.wanted, sifted.superseded | more.superseded, sifted.present | more.present
+        )
+
     def sift(self, columns: RecordColumns, wanted: Mask) -> SiftedRecords:
         """Deduplicate the ``wanted`` records: keep each key's last, then drop those present or superseded.
 
@@ -115,7 +148,7 @@ class Deduplicator:
         """
         nothing = np.zeros(len(columns), np.bool_)
         if self._latest is not None:
-            keyed, hashes = _keys(columns, wanted)
+            keyed, hashes = hash_keyed_records(columns, wanted)
             wanted = nothing.copy()
             wanted[keyed] = self._latest.largest(hashes) == columns.offsets[keyed]
         present = nothing
@@ -128,7 +161,7 @@ class Deduplicator:
         wanted = wanted & ~present
         superseded = nothing
         if self._newest is not None:
-            keyed, hashes = _keys(columns, wanted)
+            keyed, hashes = hash_keyed_records(columns, wanted)
             superseded = nothing.copy()
             superseded[keyed] = self._newest.largest(hashes) >= columns.timestamps[keyed]
         return SiftedRecords(wanted & ~superseded, superseded, present)
@@ -139,13 +172,6 @@ class Deduplicator:
         if len(digits) == len(value) or not digits.isdigit() or len(digits) > _MOST_DIGITS:
             return None
         return int(digits)
-
-
-def _keys(columns: RecordColumns, among: Mask) -> tuple[Ints, Ints]:
-    """Indexes of the records ``among`` that have a key, and the keys' hashes."""
-    keyed = np.nonzero(among & (columns.key_sizes >= 0))[0]
-    begins = columns.keys[keyed]
-    return keyed, hash_values(columns.data, begins, begins + columns.key_sizes[keyed])
 
 
 def make_id_reader(rules: RecordRules) -> Identity | None:

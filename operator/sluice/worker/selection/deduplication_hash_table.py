@@ -7,6 +7,7 @@ import numpy as np
 
 from sluice.kafka.record_errors import RefusedError
 from sluice.kafka.records.codec import Ints, Mask
+from sluice.kafka.records.columns import RecordColumns
 from sluice.plan.replay.planning.deduplication_memory_limit import ADVICE, MOST_ENTRIES
 
 LOWEST: Final = np.iinfo(np.int64).min
@@ -46,6 +47,13 @@ def hash_values(data: bytes, begins: Ints, ends: Ints) -> Ints:
     return np.fromiter(map(hash, map(data.__getitem__, places)), np.int64, len(begins))
 
 
+def hash_keyed_records(columns: RecordColumns, among: Mask) -> tuple[Ints, Ints]:
+    """Indexes of the records ``among`` that have a key, and the keys' hashes."""
+    keyed = np.nonzero(among & (columns.key_sizes >= 0))[0]
+    begins = columns.keys[keyed]
+    return keyed, hash_values(columns.data, begins, begins + columns.key_sizes[keyed])
+
+
 class KeyTable:
     """A compact map from 64-bit hashes of keys to the largest value (an offset or a timestamp) added for each."""
 
@@ -73,6 +81,11 @@ class KeyTable:
             return np.full(len(asked), LOWEST, np.int64)
         at = np.minimum(np.searchsorted(self._hashes, asked), len(self._hashes) - 1)
         return np.where(self._hashes[at] == asked, self._values[at], LOWEST)
+
+    def list_hashes(self) -> Ints:
+        """All stored hashes, in ascending order. Raises as `EntryBudget.take`."""
+        self._settle()
+        return self._hashes
 
     def _settle(self) -> None:
         """Merge the waiting entries into the arrays, which are sorted by hash. Charge new hashes to the budget."""

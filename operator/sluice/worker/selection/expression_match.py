@@ -53,9 +53,11 @@ class ExpressionMatcher:
         self._on_error = OnError(rule.on_error)
 
     def select(
-        self, columns: RecordColumns, among: Mask, partition: int, where: str
+        self, columns: RecordColumns, among: Mask, partition: int, where: str, *, spares_tombstones: bool = False
     ) -> tuple[Mask, list[ProblemCount]]:
         """The records of ``among`` for which the expression is true, and in their order each that has a problem.
+
+        With ``spares_tombstones``, a tombstone without a result is no problem, because its key decides about it.
 
         Raises:
             InvalidRecordError: it can't be evaluated for a record, and ``onError`` is Fail.
@@ -67,6 +69,8 @@ class ExpressionMatcher:
         for index, result in self.judge(columns, among, partition, mismatches):
             if not isinstance(result, NotEvaluatedError):
                 matches[index] = result
+            elif spares_tombstones and columns.value_sizes[index] < 0 and self._on_error is not OnError.INCLUDE:
+                continue
             elif self._on_error is OnError.FAIL:
                 raise InvalidRecordError(
                     f"{where}, offset {columns.offsets[index]}: spec.select.value can't be evaluated for the"
@@ -83,6 +87,14 @@ class ExpressionMatcher:
             for index, mismatch in mismatches.items()
         )
         return matches, sorted(problems, key=lambda problem: problem.offset)
+
+    def select_copies(self, columns: RecordColumns, among: Mask) -> Mask:
+        """The records of a target for which the expression is true. Their places in the source are unknown."""
+        matches = np.zeros(len(columns), np.bool_)
+        if self._expression.names.isdisjoint(("offset", "partition")):
+            for index, result in self.judge(columns, among, 0):
+                matches[index] = self._on_error is OnError.INCLUDE if isinstance(result, NotEvaluatedError) else result
+        return matches
 
     def judge(
         self, columns: RecordColumns, among: Mask, partition: int, mismatches: dict[int, TypeMismatch] | None = None

@@ -21,6 +21,7 @@ _LATER: Final = frozenset(
         "read_there",
         "values",
         "mappings",
+        "keeps_tombstones",
     }
 )
 """Fields that are serialized only if set, since workers of an earlier release don't know them."""
@@ -115,6 +116,8 @@ class RecordRules:
 
     ``read_by``: the schema of values for ``expression`` and ``id_field``; ``read_there``: the one by which others write
     to the target. None: they are JSON. ``mappings`` convert records from the one to the other.
+
+    ``keeps_tombstones``: a tombstone that the filter doesn't match is judged by its key, as `TombstoneKeeper` does.
     """
 
     key: BytesMatch | None = None
@@ -136,6 +139,7 @@ class RecordRules:
     drop_prefixes: tuple[str, ...] = ()
     origin: str = ""
     mappings: tuple[VersionMapping, ...] = ()
+    keeps_tombstones: bool = False
 
     @property
     def remembers(self) -> bool:

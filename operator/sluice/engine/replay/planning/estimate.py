@@ -96,7 +96,9 @@ async def estimate_dry_run(
     if not trial_batches:
         return None, missing_estimate.warn_of_no_samples()
 
-    rules_by_topic = {topic: build_trial_rules(job.spec, own) for topic, own in zip(sources, schemas, strict=True)}
+    rules_by_topic = {
+        part.source.topic: build_trial_rules(part, plan, own) for part, own in zip(job.spec.parts, schemas, strict=True)
+    }
     has_full_samples = job.spec.validation is not None and job.spec.validation.samples is Samples.FULL
     try:
         trial = DryRunInput(
@@ -181,8 +183,8 @@ def _shorten(sample: MigrationSample) -> MigratedRecord:
     return MigratedRecord.model_validate(fields | {name: text[:_LONGEST_VALUE] + "…" for name, text in long.items()})
 
 
-def build_trial_rules(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
-    """Build the record rules for a dry run's trial, which sees only a few sampled batches.
+def build_trial_rules(spec: ReplayJobSpec, plan: ReplayPlan, schemas: Schemas) -> RecordRules:
+    """Build the record rules of one source topic for a dry run's trial, which sees only a few sampled batches.
 
     Rules that depend on other records, such as ``latestPerKey`` and ``skipPresent``, are turned off. Invalid records
     are skipped, so that the trial counts them instead of failing.
@@ -196,7 +198,8 @@ def build_trial_rules(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
         "skip_present": None,
         "ordering": Ordering.ACCEPT_REORDERING if spec.mode is not Mode.REWIND else spec.ordering,
     }
-    return build_record_rules(spec.model_copy(update=overrides), "", schemas)
+    rules = build_record_rules(spec.model_copy(update=overrides), "", schemas)
+    return replace(rules, keeps_tombstones=any(name in spec.targets for name in plan.tombstone_targets or ()))
 
 
 def _build_trial_routing(job: ReplayJob, plan: ReplayPlan) -> RedriveRules | None:

@@ -52,6 +52,8 @@ def _describe_reading(spec: ReplayJobSpec, plan: ReplayPlan | None) -> Iterator[
     if plan is not None:
         yield from selection.describe_planned_times(spec.source.range, plan)
     yield from selection.describe_filters(spec, plan)
+    if plan is not None and plan.tombstone_targets:
+        yield PlanFact("Tombstones", f"also those that delete selected keys in {', '.join(plan.tombstone_targets)}")
 
 
 def _describe_writing(spec: ReplayJobSpec, plan: ReplayPlan | None) -> Iterator[PlanFact]:

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from sluice.api.objects import ReplayJob
+from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_spec import ReplayJobSpec
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import reads_target
@@ -19,11 +20,13 @@ def dead_letter_topic(spec: ReplayJobSpec) -> str | None:
     return spec.validation.dead_letter_topic if spec.validation else None
 
 
-def extra_read_topics(spec: ReplayJobSpec) -> list[str]:
+def extra_read_topics(spec: ReplayJobSpec, plan: ReplayPlan | None = None) -> list[str]:
     """Topics read beside the sources: origins that dead letters point to, and targets that decide what is copied."""
     topics = list(origin_topics(spec))
     if reads_target(spec):
         topics += spec.targets
+    elif plan is not None:
+        topics += plan.tombstone_targets or ()
     return topics
 
 
