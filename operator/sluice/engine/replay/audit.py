@@ -56,6 +56,7 @@ _AUDITED_PLAN_FIELDS: Final = {
     "schema_map",
     "target_partitions",
     "partitioners",
+    "tombstone_targets",
 }
 """With the offsets and times of the partitions, these are the fields that a plan's description is made from."""
 _FINAL_FACTS: Final = {

@@ -7,6 +7,7 @@ from functools import partial
 from sluice.api.base import ClusterReference
 from sluice.api.capabilities import Capability
 from sluice.api.objects import ReplayJob, cluster_key
+from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.identity import REPLAY_WORKERS
 from sluice.engine.replay.worker_quota import worker_quota
 from sluice.engine.runtime.reconciler import Context
@@ -20,15 +21,16 @@ from sluice.plan.replay.planning.target import commits_in_target, destination_cl
 from sluice.plan.replay.planning.topics import extra_read_topics, watched_group, written_topics
 
 
-def worker_clusters(job: ReplayJob) -> tuple[WorkerCluster, ...]:
+def worker_clusters(job: ReplayJob, plan: ReplayPlan | None = None) -> tuple[WorkerCluster, ...]:
     """List the clusters that the workers of a Copy or a Redrive use, with the topics to read and write in each.
 
-    The target cluster is first. The source cluster follows only if it is a different one.
+    The target cluster is first. The source cluster follows only if it is a different one. ``plan`` is the
+    ledger's plan, which the status of a ReplayJob that continues an earlier one doesn't contain at first.
     """
     spec = job.spec
     target = destination_cluster(job.spec)
     sources = tuple(spec.sources)
-    others = extra_read_topics(spec, job.status.plan)
+    others = extra_read_topics(spec, plan or job.status.plan)
     writes = tuple(written_topics(spec))
     if not commits_in_target(spec):
         return (WorkerCluster(cluster=target, reads=(*sources, *others), writes=writes, watched=watched_group(spec)),)
@@ -107,12 +109,12 @@ class ReplayClusters:
         return source if (await self.target.describe_cluster()).cluster_id == source else None
 
 
-def workers_of(job: ReplayJob) -> WorkerSet:
+def workers_of(job: ReplayJob, plan: ReplayPlan | None = None) -> WorkerSet:
     """Describe the workers of a Copy or a Redrive: their clusters, pod template, retries and quota."""
     return WorkerSet(
         kind=REPLAY_WORKERS,
         owner=job,
-        clusters=worker_clusters(job),
+        clusters=worker_clusters(job, plan),
         has_started=job.status.start_time is not None,
         template=job.spec.template,
         backoff_limit=job.spec.backoff_limit,

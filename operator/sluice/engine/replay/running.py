@@ -153,7 +153,7 @@ class RunningReplays:
         await add_finalizer(self._context, job)
         await require_unchanged(self._context, job)
         self.forget_workers(job.key)
-        workers = workers_of(job)
+        workers = workers_of(job, entry.plan)
         await self._jobs.prepare(workers)
 
         entry = await self._record_start(job, current, entry)

@@ -39,6 +39,7 @@ from sluice.plan.replay.planning.plan_input import (
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_warnings import Ranges, is_range_warning
 from sluice.plan.replay.planning.refusal import explain_refusal
+from sluice.plan.replay.planning.tombstones import list_tombstone_targets
 from sluice.plan.text import format_count, join_sentences
 from sluice.plan.times import round_to_ms_or_none
 from sluice.plan.warnings.stored_warnings import add_warnings, read_warnings, with_warnings
@@ -192,6 +193,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
         offsets=sum(partition.end - partition.start for partition in partitions),
         partitions=partitions,
         partitioners=_collect_partitioners(parts) or None,
+        tombstone_targets=list_tombstone_targets(spec, observed) or None,
         **_build_topic_fields(topics),
     )
     plan = with_gaps(plan, {number: partition.gaps for number, partition in first.partitions.items()})
@@ -379,6 +381,7 @@ def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
         "archive",
         "partitioners",
         "gaps",
+        "tombstone_targets",
     }
     left_out = {"hash", "planned_at", "warnings", "warning_codes", "partitions", "sharing", "expression_rules"}
     left_out |= {name for name in newer_fields if not getattr(plan, name)}
