@@ -6,6 +6,7 @@ from typing import Final
 from pydantic import Field
 
 from sluice.api.base import GROUP, ClusterReference, Model, Status, Timestamp, cel, omit_default, pattern_message, rules
+from sluice.api.choices import Framing
 from sluice.api.erasure_terms import CopyPlace as CopyPlace
 from sluice.api.erasure_terms import ErasurePhase as ErasurePhase
 from sluice.api.former_setting import FormerSetting
@@ -49,6 +50,12 @@ class ErasureSpec(Model):
         "removes the superseded records of all keys, including recent records.",
         json_schema_extra=omit_default(),
     )
+    key_framing: Framing | None = Field(
+        default=None,
+        description="Whether keys have a schema id, if the Topic doesn't set `schema.keyFraming: Confluent`. "
+        "`Confluent`: Sluice erases the key under every schema id. `None`: keys that differ in any byte are different "
+        "keys. Without this field, the Erasure is refused if the key seems to have values under another schema id.",
+    )
 
 
 class ErasureMethod(StrEnum):
@@ -82,12 +89,14 @@ class ErasurePlan(Model):
         description="How the records are removed. `Compaction`: Sluice writes a tombstone, and Kafka compacts the topic. `Retention`: the records have to expire."
     )
     searched_at: Timestamp = Field(description="The search covered all records that were written before this time.")
-    ends: list[int] = Field(default_factory=list, description="Offset up to which each partition was searched.")
+    ends: list[int] = Field(
+        default_factory=list, description="Offset in each partition before which the key's records are erased."
+    )
     partitions: list[KeyInPartition] = Field(default_factory=list, description="Partitions that contain the key.")
     schema_ids: list[int] | None = Field(
         default=None,
         description="The schema ids with which the key was found, where 0 means no id. Sluice erases the key with each "
-        "of these ids. Present if the Topic sets `schema.keyFraming: Confluent`.",
+        "of these ids. Present if `keyFraming` is `Confluent` in the Erasure or in the Topic.",
     )
     key_header: str | None = Field(
         default=None,

@@ -9,6 +9,7 @@ from typing import Annotated
 
 import typer
 
+from sluice.api.choices import Framing
 from sluice.cli import group_commands, help_texts, hold_commands
 from sluice.cli.archive import commands as archive_commands
 from sluice.cli.browse import (
@@ -433,6 +434,14 @@ def erase(
             "--allow-early-compaction", help="Disable the topic's min.compaction.lag.ms setting while the erasure runs."
         ),
     ] = False,
+    key_framing: Annotated[
+        Framing | None,
+        typer.Option(
+            case_sensitive=False,
+            help="Confluent erases the key under every schema id. None erases only the exact bytes, even if other "
+            "keys look like the same key with another schema id.",
+        ),
+    ] = None,
     timeout: ErasureTimeout = 600,
     namespace: Namespace = None,
     context: Context = None,
@@ -447,7 +456,7 @@ def erase(
     name = name and name.lower()
     if name and (refusal := describe_bad_name("Erasure", name)):
         fail(refusal)
-    request = ErasureRequest(topic, read_given_key(key, key_file, encoding), name, allow_early_compaction)
+    request = ErasureRequest(topic, read_given_key(key, key_file, encoding), name, allow_early_compaction, key_framing)
     raise typer.Exit(run_erase(request, timeout, namespace, context))
 
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 import typer
 
 from sluice.api.base import API_VERSION, ConditionType
+from sluice.api.choices import Framing
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
 from sluice.api.erasure_terms import ErasurePhase
 from sluice.api.objects import Erasure, find_condition, has_true_condition, parse
@@ -40,6 +41,7 @@ class ErasureRequest:
     key: bytes = field(repr=False)
     name: str | None = None
     allow_early_compaction: bool = False
+    key_framing: Framing | None = None
 
 
 @with_kubernetes
@@ -90,6 +92,8 @@ async def create_erasure(kube: Kube, namespace: str, request: ErasureRequest) ->
     spec = {"clusterRef": topic["spec"]["clusterRef"], "topic": name_in_kafka(topic), "secretName": secret}
     if request.allow_early_compaction:
         spec["allowEarlyCompaction"] = True
+    if request.key_framing is not None:
+        spec["keyFraming"] = request.key_framing.value
     body = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": name, "namespace": namespace}, "spec": spec}
     erasure = parse(await kube.create(body), to_act=False)
     try:

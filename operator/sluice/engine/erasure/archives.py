@@ -183,9 +183,9 @@ class ErasureArchives:
         return [*copies, *(Copy(place=CopyPlace.ARCHIVE, where=str(archive.key), why=why) for archive in late)]
 
     async def search(
-        self, archives: list[ErasureInArchive], reader: ErasureReader, key: bytes, *, any_id: bool
+        self, archives: list[ErasureInArchive], reader: ErasureReader, key: bytes, *, any_id: bool, to_end: bool
     ) -> dict[str, list[KeySearch]]:
-        """Search these archives up to the key's first record, or with ``any_id`` to their ends, for all of its ids.
+        """Search these archives up to the key's first record, or ``to_end``.
 
         Returns the searches by archive id. Raises `UnfinishedError` as the reader does.
         """
@@ -195,8 +195,10 @@ class ErasureArchives:
             repository = await self._open(entry)
             for topic in await repository.catalog.topics():
                 if topic.name == self.erasure.spec.topic:
-                    searches += await self._search_topic(repository, topic.topic_id, reader, key, any_id=any_id)
-                    if not any_id and any(search.records for search in searches):
+                    searches += await self._search_topic(
+                        repository, topic.topic_id, reader, key, any_id=any_id, to_end=to_end
+                    )
+                    if not to_end and any(search.records for search in searches):
                         return by_archive
         return by_archive
 
@@ -428,11 +430,18 @@ class ErasureArchives:
         return await self.context.archives.open(archive)
 
     async def _search_topic(
-        self, repository: ArchiveRepository, topic_id: str, reader: ErasureReader, key: bytes, *, any_id: bool
+        self,
+        repository: ArchiveRepository,
+        topic_id: str,
+        reader: ErasureReader,
+        key: bytes,
+        *,
+        any_id: bool,
+        to_end: bool,
     ) -> list[KeySearch]:
         """Search an archived topic for the key, and return one search for each partition.
 
-        The search stops at the key's first record, unless ``any_id`` is set. The searches are stored in ``reader`` and
+        The search stops at the key's first record, unless ``to_end`` is set. The searches are stored in ``reader`` and
         updated in place, so that the next call continues where this one has stopped.
 
         Raises:
@@ -441,11 +450,19 @@ class ErasureArchives:
         purpose = SearchPurpose("archive", f"{repository.identity.archive_id} {topic_id}", key, any_id)
         searches = reader.find_progress(purpose)
         extents = await repository.catalog.extents(topic_id)
+        now = self.context.clock().replace(microsecond=0)
         for partition, extent in extents.items():
             span = ReplicaSpan(partition)
             searches.setdefault(
                 span,
-                KeySearch(span=span, position=extent.start, end=extent.end, at=self.context.clock(), any_id=any_id),
+                KeySearch(
+                    span=span,
+                    position=extent.start,
+                    end=extent.end,
+                    at=now,
+                    any_id=any_id,
+                    requested_at=self.erasure.created,
+                ),
             )
 
         ranges = {
@@ -459,7 +476,7 @@ class ErasureArchives:
                 for chunk in chunks:
                     search = searches[ReplicaSpan(chunk.place.partition)]
                     await _search_chunk(repository, chunk, SoughtKey(search, key))
-                    if search.records and not any_id:
+                    if search.records and not to_end:
                         return list(searches.values())
                     search.position = chunk.end
                     if time.monotonic() > reader.until:

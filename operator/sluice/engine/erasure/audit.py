@@ -74,6 +74,8 @@ def _common_detail(erasure: Erasure) -> dict[str, Any]:
     detail: dict[str, Any] = {"topic": erasure.spec.topic, "requestedBy": erasure.annotations.get(REQUESTED_BY, "")}
     if erasure.spec.allow_early_compaction:
         detail["allowEarlyCompaction"] = True
+    if erasure.spec.key_framing is not None:
+        detail["keyFraming"] = erasure.spec.key_framing.value
     if status.plan:
         detail |= status.plan.model_dump(mode="json", by_alias=True, exclude={"hash"})
     if status.approval:

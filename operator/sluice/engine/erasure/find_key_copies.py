@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.body import status_of
-from sluice.api.erasure import Copy, CopyPlace
+from sluice.api.erasure import Copy
 from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of, with_source_topic
 from sluice.engine.erasure.stray_folders import find_stray_copies
 from sluice.engine.runtime.bulk import call_each
@@ -25,6 +25,8 @@ from sluice.plan.erasure.key_copy_locations import (
     CopyingReplay,
     CopyRoute,
     dead_letter_routes,
+    list_unread_clusters,
+    may_use,
     trace_copies,
     truncate_copies,
 )
@@ -60,7 +62,7 @@ def _read_declared(context: Context, erasure: Erasure) -> _DeclaredRoutes:
     Several MessagingClusters may refer to one Kafka cluster. The result uses one name for all of them.
     """
     own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
-    canonical = _canonical_clusters(context, own)
+    canonical = _canonical_clusters(context, erasure)
     names = {_name(cluster): _name(first) for cluster, first in canonical.items()}
     replays = [replay for body in context.index.list("ReplayJob") for replay in _parse_replay(body, names)]
     of_groups = [
@@ -103,31 +105,34 @@ async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: by
 
     clusters = declared.clusters
     replays = [*declared.replays]
-    unknown = []
+    unread = []
     for cluster, answer in zip(clusters, await call_each(clusters, read, _AT_ONCE), strict=True):
         if isinstance(answer, ClusterStandbyError):
             continue  # no replay has run there
         if isinstance(answer, Exception):
             logger.warning("%s: the replays of %s aren't known: %r", erasure.key, cluster, answer)
-            why = "Sluice couldn't read its audit log or ledger, so earlier replays into this cluster aren't listed"
-            unknown.append(Copy(place=CopyPlace.OTHER, where=str(cluster), why=why))
+            unread.append(_list_same_kafka(context, erasure, cluster))
         else:
             replays += answer
-    strays = await find_stray_copies(context, _same_kafka(context, erasure), erasure.spec.topic)
+    own = _list_same_kafka(context, erasure)
+    unknown = list_unread_clusters(erasure.namespace, own, unread)
+    strays = await find_stray_copies(context, list(map(key_of, own)), erasure.spec.topic)
     traced = trace_copies(declared.start, replays, key, declared.of_groups)
     return truncate_copies([*unknown, *previous_archives, *strays, *traced])
 
 
-def _same_kafka(context: Context, erasure: Erasure) -> list[Key]:
-    """The Erasure's MessagingCluster, and the others that lead to its Kafka."""
-    own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
-    return [cluster for cluster, first in _canonical_clusters(context, own).items() if first == own]
+def _list_same_kafka(context: Context, erasure: Erasure, cluster: Key | None = None) -> list[Mapping[str, Any]]:
+    """The MessagingClusters that lead to the same Kafka as ``cluster``, by default the Erasure's, which comes first."""
+    canonical = _canonical_clusters(context, erasure)
+    wanted = canonical.get(cluster or cluster_key(erasure.spec.cluster_ref, erasure.namespace))
+    bodies = (context.index.get(key) for key, first in canonical.items() if first == wanted)
+    return [body for body in bodies if body is not None]
 
 
 def _find_known_archives(context: Context, erasure: Erasure) -> set[str | None]:
     """The ids of the archives that `ErasureArchives` reaches, or reports by itself."""
     own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
-    siblings = _same_kafka(context, erasure)
+    siblings = map(key_of, _list_same_kafka(context, erasure))
     restore = status_of(context.index.get(own) or {}).get("restore") or {}
     return {
         *(archive.status.archive_id for cluster in siblings for archive in context.archives.of_cluster(cluster)),
@@ -136,11 +141,16 @@ def _find_known_archives(context: Context, erasure: Erasure) -> set[str | None]:
     }
 
 
-def _canonical_clusters(context: Context, own: Key) -> dict[Key, Key]:
-    """Map all MessagingClusters that point to the same Kafka to one of them, preferring ``own``."""
-    ids = {key_of(body): status_of(body).get("clusterId") for body in context.index.list(own.kind)}
+def _canonical_clusters(context: Context, erasure: Erasure) -> dict[Key, Key]:
+    """Map all MessagingClusters that point to the same Kafka to one of them, whose name the certificate may show.
+
+    That is the Erasure's own, or else preferably one that its namespace may use.
+    """
+    own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
+    bodies = sorted(context.index.list(own.kind), key=lambda body: (not may_use(erasure.namespace, body), key_of(body)))
+    ids = {key_of(body): status_of(body).get("clusterId") for body in bodies}
     first: dict[object, Key] = {}
-    return {key: first.setdefault(ids.get(key) or key, key) for key in (own, *sorted(ids))}
+    return {key: first.setdefault(ids.get(key) or key, key) for key in (own, *ids)}
 
 
 def _name(cluster: Key) -> str:

@@ -8,6 +8,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager
+from datetime import datetime
 from typing import Final
 
 from sluice.api.capabilities import Capability
@@ -99,12 +100,16 @@ class ErasureReader:
         *,
         any_id: bool = False,
         is_long: bool = False,
+        reaches_present: bool = False,
+        requested_at: datetime | None = None,
     ) -> list[KeySearch]:
         """Search the spans for records with the key, or for any records if ``key`` is None.
 
         Progress is cached by ``step`` until `discard_progress`, so the same call continues an unfinished search.
         What is read also goes to the searches of other erasures. A search that ``is_long`` waits so that it can share
-        the reading.
+        the reading. With ``reaches_present``, a continued search also covers the records that have arrived in the
+        meantime, including those of open transactions, which a busy topic always has. With ``requested_at``, it notes
+        the values whose timestamps are after that time.
 
         Raises:
             UnfinishedError: the spans aren't read to their ends yet.
@@ -114,7 +119,9 @@ class ErasureReader:
         purpose = SearchPurpose(step, topic.id, key, any_id)
         searches_by_span = self.find_progress(purpose)
         new_spans = [span for span in spans if span not in searches_by_span]
-        searches_by_span.update(await self._begin_searches(topic, new_spans, any_id=any_id))
+        begun = await self._begin_searches(topic, spans if reaches_present else new_spans, requested_at, any_id=any_id)
+        for span, search in begun.items():
+            searches_by_span.setdefault(span, search).extend(search.end, search.at)
         searches = [searches_by_span[span] for span in spans]
         unfinished = [search for search in searches if not search.done]
         if not unfinished:
@@ -126,7 +133,7 @@ class ErasureReader:
             raise UnfinishedError(_measure_percent(searches))
 
         self._progress.leads = None  # after an error, the others don't wait for this search
-        await self._read_spans(topic, unfinished, key)
+        await self._read_spans(topic, unfinished, key, read_committed=not reaches_present)
         if not all(search.done for search in searches):
             # Other erasures with the same step wait while this one leads the reading, and receive its records.
             self._progress.leads = purpose if is_long else None
@@ -137,7 +144,7 @@ class ErasureReader:
         return searches
 
     async def _begin_searches(
-        self, topic: TopicDescription, spans: Sequence[ReplicaSpan], *, any_id: bool
+        self, topic: TopicDescription, spans: Sequence[ReplicaSpan], requested_at: datetime | None, *, any_id: bool
     ) -> dict[ReplicaSpan, KeySearch]:
         """A new search for each span. A span without an end is searched up to its partition's present end."""
         now = self._context.clock().replace(microsecond=0)
@@ -146,7 +153,9 @@ class ErasureReader:
         searches = {}
         for span in spans:
             end = ends[TopicPartition(topic.name, span.partition)] if span.end is None else span.end
-            searches[span] = KeySearch(span=span, position=span.start, end=end, at=now, any_id=any_id)
+            searches[span] = KeySearch(
+                span=span, position=span.start, end=end, at=now, any_id=any_id, requested_at=requested_at
+            )
         return searches
 
     def find_progress(self, purpose: SearchPurpose) -> dict[ReplicaSpan, KeySearch]:
@@ -191,18 +200,26 @@ class ErasureReader:
         except (DoubtError, ReplayError) as error:
             raise to_kafka_error(error, what) from error
 
-    async def _read_spans(self, topic: TopicDescription, searches: Sequence[KeySearch], key: bytes | None) -> None:
+    async def _read_spans(
+        self, topic: TopicDescription, searches: Sequence[KeySearch], key: bytes | None, *, read_committed: bool
+    ) -> None:
         await require_support(self._admin, Capability.ERASURES, [topic])
         waiting = self._others.list_waiting(topic.id)
         async with self._connect(topic, "reading") as cluster:
             for search in searches:
                 others = waiting.get((search.span.partition, search.span.broker), ())
-                await self._read_span(cluster, topic, SoughtKey(search, key), others)
+                await self._read_span(cluster, topic, SoughtKey(search, key), others, read_committed=read_committed)
                 if time.monotonic() > self.until:
                     return
 
     async def _read_span(
-        self, cluster: BrokerConnections, topic: TopicDescription, own: SoughtKey, others: Sequence[SoughtKey]
+        self,
+        cluster: BrokerConnections,
+        topic: TopicDescription,
+        own: SoughtKey,
+        others: Sequence[SoughtKey],
+        *,
+        read_committed: bool,
     ) -> None:
         """Read the rest of the range of the search ``own``, until its end or until the reader's time is up.
 
@@ -216,7 +233,8 @@ class ErasureReader:
         place = TopicPartition(topic.name, reading.span.partition)
         broker = cluster.leader(place) if reading.span.broker is None else reading.span.broker
         remaining = OffsetRange(topic.id, place, reading.position, reading.end)
-        async with aclosing(read_range(cluster, broker, remaining, _FETCH_BYTES, _MAX_WAIT_MS)) as answers:
+        fetches = read_range(cluster, broker, remaining, _FETCH_BYTES, _MAX_WAIT_MS, read_committed=read_committed)
+        async with aclosing(fetches) as answers:
             async for answer in answers:
                 fetched_from = reading.position
                 # A search that is further back would miss the offsets in between.
@@ -288,11 +306,13 @@ def _note_record(record: Record, searches: Sequence[tuple[SoughtKey, bytes]]) ->
     """
     record_key, value = key_and_value(record.content)
     for (search, key), payload in searches:
+        if not search.position <= record.offset < search.end:
+            continue
         matches = key is None
         if key is not None and record_key is not None and record_key.endswith(payload):
             matches = search.match_key(key, record_key, _find_key_header(record), tombstone=value is None)
-        if matches and search.position <= record.offset < search.end:
-            search.note(record.offset, tombstone=value is None)
+        if matches:
+            search.note(record.offset, tombstone=value is None, timestamp_ms=record.timestamp)
             search.position = record.offset + 1
 
 

@@ -41,10 +41,8 @@ async def report_erasure_result(
     reason = Reason(result.phase.value)
     message = describe_result(result, erasure.status)
     message = message if delay is None else f"{delay}. The certificate states: {message}"
-    if erasure.status.copies:
-        message += (
-            f". The key may also be in {format_count(len(erasure.status.copies), 'other place')}: see status.copies"
-        )
+    if places := {copy.where for copy in erasure.status.copies}:  # a place has an entry for each way that leads there
+        message += f". The key may also be in {format_count(len(places), 'other place')}: see status.copies"
     if result.phase in WITHOUT_VALUES:
         new_conditions = conditions.ready_conditions(erasure, now, message, reason=reason)
     elif result.gone_by is not None and delay is None:

@@ -2,11 +2,12 @@
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from itertools import chain, product
 from typing import Any, Final, cast
 
 from sluice.api.capabilities import Capability
+from sluice.api.choices import Framing
 from sluice.api.erasure import (
     ERASURE,
     Compaction,
@@ -51,6 +52,7 @@ from sluice.plan.erasure.refusal import (
     ErasureTarget,
     describe_missing_topic,
     explain_kept_in_archives,
+    explain_other_ids,
     explain_refused_erasure,
 )
 from sluice.plan.erasure.steps import ROLL_AFTER, ErasureStep, RecordAhead, next_erasure_step, poll_interval
@@ -61,6 +63,9 @@ _APPROVAL_SECONDS: Final = 60.0
 """Poll interval while approval is awaited. An approval wakes the Erasure at once, a Topic's new policy doesn't."""
 _LONG_READS: Final = ("search", "begin", "before", "since")
 """Readings that may cover much of the topic. The others are short, or must be followed by their tombstones at once."""
+_BEFORE_TOMBSTONES: Final = ("mark", "roll")
+_LATE_SEARCH: Final = timedelta(minutes=1)
+"""After this delay, Kafka may have deleted values that were written since the request, and that an archive has."""
 KEEP_READING: Final = Outcome(NEXT_TURN_SECONDS)
 """Outcome of an unfinished search: continue as soon as the topic's other erasures have had their turn."""
 
@@ -128,12 +133,7 @@ class ErasureRun:
         return f"Secret {self.erasure.spec.secret_name} or {HMAC_SECRET} was changed after the search"
 
     async def _search(self) -> None:
-        """Search Kafka for the key, and store the plan.
-
-        Archives are searched too if they may contain other schema ids, or if Kafka doesn't have the key, so that a
-        mistyped key isn't hidden. Archived records that can't be read count as having the key, since their objects may
-        be put back.
-        """
+        """Search Kafka for the key, and store the plan. Its ends separate the records to erase from later ones."""
         target = self.target
         key = self.key.value
         archives, unreached = await self._archives.find(target)
@@ -152,29 +152,55 @@ class ErasureRun:
             await self._refuse(why)
             return
 
-        if any_id or not plan.partitions:
-            by_archive = await self._archives.search(archives, self.reader, key, any_id=any_id)
-            searches = [*searches, *chain.from_iterable(by_archive.values())]
-            archives, unsearched = _mark_damaged(archives, by_archive, any_id=any_id)
+        if explain_other_ids(self.erasure, searches) is None:  # otherwise the result is certain
+            in_archives, archives, unsearched = await self._search_archives(archives, plan, searches)
+            searches += in_archives
             unreached += unsearched
         plan = key_search.add_schema_ids(plan, () if any_id else None, searches)
         if len(plan.schema_ids or ()) >= key_search.MOST_SCHEMAS:
             await self._refuse(
                 f"the key was found with {key_search.MOST_SCHEMAS} or more different schema ids, so these bytes are "
-                "unlikely to be schema ids: remove spec.schema.keyFraming from the Topic"
+                "unlikely to be schema ids. Erase the key with spec.keyFraming: None, and remove "
+                "spec.schema.keyFraming if the Topic sets it"
             )
             return
 
-        result = None
-        if not _may_have_key(searches):
+        only_reports = plan.method is ErasureMethod.RETENTION and not archives
+        late_value = None if only_reports else key_search.find_late_value(searches)
+        result = results.find_early_result(self.erasure, searches, late_value, self._now)
+        if result is None and not _may_have_key(searches):
             result = results.not_found_result(self._name, key, self._now)
-            archives = []
-        elif plan.method is ErasureMethod.RETENTION and not archives:
+        if result is None and only_reports:
             brokers = await read_brokers(self.admin)
             result = results.retention_result(self._name, plan, target, brokers, fullest, self._now)
-        copies = [*key_search.find_key_variants(self._name, searches), *unreached]
-        copies += await find_copies(self.context, self.erasure, topic_id, key)
-        await self._save(plan=plan, result=result, copies=copies, archives=archives)
+        copies = [*unreached, *await find_copies(self.context, self.erasure, topic_id, key)]
+        await self._save(plan=plan, result=result, copies=copies, archives=archives if result is None else [])
+
+    async def _search_archives(
+        self, archives: list[ErasureInArchive], plan: ErasurePlan, in_kafka: Sequence[key_search.KeySearch]
+    ) -> tuple[list[key_search.KeySearch], list[ErasureInArchive], list[Copy]]:
+        """Search the archives if necessary. Return the searches, the archives, and those that remain unsearched.
+
+        That is necessary if they may contain other schema ids, or if Kafka doesn't have the key, so that a mistyped key
+        isn't hidden. Archived records that can't be read count as having the key, since their objects may be put back.
+        """
+        key = self.key.value
+        is_in_doubt = self.erasure.spec.key_framing is None and key_search.may_have_schema_id(key, in_kafka)
+        seeks_ids = self._any_id or is_in_doubt
+        if plan.partitions and not seeks_ids:
+            return [], archives, []
+        to_end = seeks_ids or plan.searched_at - self.erasure.created > _LATE_SEARCH
+        by_archive = await self._archives.search(archives, self.reader, key, any_id=self._any_id, to_end=to_end)
+        marked, unsearched = _mark_damaged(archives, by_archive, seeks_ids=seeks_ids)
+        return list(chain.from_iterable(by_archive.values())), marked, unsearched
+
+    async def _stop_for_new_records(self, searches: Sequence[key_search.KeySearch]) -> bool:
+        """End the erasure if the key has a value beyond the plan's ends, or under another id; return whether it has."""
+        new_value = key_search.find_value(searches, self._plan.ends)
+        result = results.find_early_result(self.erasure, searches, new_value, self._now)
+        if result is not None:
+            await self._save_result(result)
+        return result is not None
 
     async def _refuse_missing_topic(self, unreached: Sequence[Copy]) -> None:
         """Refuse the erasure, and report the standbys that still have the topic."""
@@ -196,15 +222,20 @@ class ErasureRun:
     async def _hide_without_compaction(self) -> None:
         """Hide the key in archives and save the result, for an erasure that doesn't compact the topic.
 
-        Kafka is searched again first, because an approval also covers later records. If the key now has records that
-        need compaction, only the new plan is saved, and the next step continues from that plan.
+        Kafka is searched again first, because the key may have been written since. If it now has tombstones that need
+        compaction, only the new plan is saved, and the next step continues from that plan.
         """
-        fullest = key_search.fullest_readings(searches := await self._search_kafka())
+        searches = await self._search_kafka()
+        if await self._stop_for_new_records(searches):
+            return
+        fullest = key_search.fullest_readings(searches)
         plan = results.plan_erasure(self.erasure, self.target, self._plan.topic_id, self.key.hmac, fullest, self._now)
-        plan = plan.model_copy(update={"hash": self._plan.hash})  # an Erasure from a backup has another UID
+        ends = key_search.extend_ends(self._plan.ends, fullest)
+        # An Erasure from a backup has another UID, which would change the hash.
+        plan = plan.model_copy(update={"hash": self._plan.hash, "ends": ends})
         plan = key_search.add_schema_ids(plan, self._plan.schema_ids, searches)
         if plan.partitions and plan.method is ErasureMethod.COMPACTION:
-            await self._save(plan=plan)  # a producer has written the key meanwhile
+            await self._save(plan=plan)
             return
         await audit_erasure_start(self.context, self.cluster, self.admin, self.erasure, plan)
         if not await self._hide(plan, dict(enumerate(plan.ends))):
@@ -292,6 +323,8 @@ class ErasureRun:
             await self._refuse(why)
             return
         read = await self._read("begin", key_search.unsearched_spans(self.topic, plan))
+        if await self._stop_for_new_records(read):
+            return
         ends = [search.end for search in read]
         partitions = key_search.partitions_with_key(read, plan.partitions)
         searched_at = key_search.searched_until(read)
@@ -305,7 +338,11 @@ class ErasureRun:
         await compaction_settings.apply_erasure_settings(self.context, self.erasure, self.admin, self.target)
 
     async def _write_first_tombstones(self) -> None:
-        await self._save_compaction(tombstones=await self._write_tombstones())
+        """Write the first tombstones, unless these would delete a value that was written after the request."""
+        with_key = {part.partition for part in self._plan.partitions}
+        spans = [span for span in key_search.unsearched_spans(self.topic, self._plan) if span.partition in with_key]
+        if not await self._stop_for_new_records(await self._read("mark", spans)):
+            await self._save_compaction(tombstones=await self._write_tombstones())
 
     async def _start_roll(self) -> None:
         await self._save_compaction(rolling_since=self._now)
@@ -321,11 +358,8 @@ class ErasureRun:
     async def _write_second_tombstones(self) -> None:
         """Roll the segments with second tombstones, unless these would delete a value newer than the first ones."""
         read = await self._read("roll", key_search.spans_since_tombstones(self._compaction.tombstones))
-        place = key_search.find_value(read)
-        if place is not None:
-            await self._save_result(results.written_again_result(self._name, place, self._now))
+        if await self._stop_for_new_records(read):
             return
-        self.reader.discard_progress()  # if the writing fails, the next try reads up to the end as it is then
         await self._write_tombstones()
         await self._end_roll()
 
@@ -405,9 +439,7 @@ class ErasureRun:
             search.span for search in since if search.span.partition in with_tombstone and not search.records
         ]
         since += await self._read("followers", key_search.replica_spans(topic, tombstone_missing))
-        new_value = key_search.find_value(since)
-        if new_value is not None:
-            await self._save_result(results.written_again_result(self._name, new_value, self._now))
+        if await self._stop_for_new_records([*before, *since]):
             return []
 
         # The archives have to hide the key up to new ends, which include the tombstones.
@@ -433,7 +465,14 @@ class ErasureRun:
 
     async def _read(self, step: str, spans: Sequence[key_search.ReplicaSpan]) -> list[key_search.KeySearch]:
         return await self.reader.read(
-            step, self.topic, spans, self.key.value, any_id=self._any_id, is_long=step in _LONG_READS
+            step,
+            self.topic,
+            spans,
+            self.key.value,
+            any_id=self._any_id,
+            is_long=step in _LONG_READS,
+            reaches_present=step in _BEFORE_TOMBSTONES,
+            requested_at=self.erasure.created if step == "search" else None,
         )
 
     async def _write_tombstones(self) -> list[RecordPlace]:
@@ -480,7 +519,7 @@ class ErasureRun:
         plan = self.erasure.status.plan
         if plan is not None:
             return plan.schema_ids is not None
-        return self.target.framed_keys
+        return self.target.framed_keys or self.erasure.spec.key_framing is Framing.CONFLUENT
 
     @property
     def _archives(self) -> ErasureArchives:
@@ -508,9 +547,9 @@ def _may_have_key(searches: Sequence[key_search.KeySearch]) -> bool:
 
 
 def _mark_damaged(
-    archives: Sequence[ErasureInArchive], by_archive: Mapping[str, Sequence[key_search.KeySearch]], *, any_id: bool
+    archives: Sequence[ErasureInArchive], by_archive: Mapping[str, Sequence[key_search.KeySearch]], *, seeks_ids: bool
 ) -> tuple[list[ErasureInArchive], list[Copy]]:
-    """Mark the archives with unreadable records. With ``any_id``, also return each of them as an unsearched copy."""
+    """Mark the archives with unreadable records. With ``seeks_ids``, also return each as an unsearched copy."""
     marked = []
     unsearched = []
     for entry in archives:
@@ -518,6 +557,6 @@ def _mark_damaged(
             marked.append(entry)
             continue
         marked.append(entry.model_copy(update={"damaged": True}))
-        if any_id:
+        if seeks_ids:
             unsearched.append(make_unsearched_copy(entry))
     return marked, unsearched

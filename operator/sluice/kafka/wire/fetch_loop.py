@@ -79,7 +79,7 @@ async def fetch_partitions(
 
 
 async def read_range(
-    cluster: BrokerConnections, broker: int, left: OffsetRange, size: int, wait_ms: int
+    cluster: BrokerConnections, broker: int, left: OffsetRange, size: int, wait_ms: int, *, read_committed: bool = True
 ) -> AsyncGenerator[list[FetchedPartition]]:
     """Fetch the offsets that are ``left`` from a broker, and yield each response's list of at most one partition.
 
@@ -94,7 +94,8 @@ async def read_range(
         is_last = left.end - left.position == 1
         wanted = WantedPartition(left.place.partition, left.position, 1 if is_last else size)  # at least a batch
         connection = await cluster.broker(broker, "scan")
-        parts = await fetch_partitions(connection, [(kafka_uuid(left.topic_id), [wanted])], size, wait_ms)
+        topics = [(kafka_uuid(left.topic_id), [wanted])]
+        parts = await fetch_partitions(connection, topics, size, wait_ms, read_committed=read_committed)
         for part in parts:
             if part.error != OFFSET_OUT_OF_RANGE:
                 raise_session_error(part.error, f"fetching {left.place} from broker {broker}")

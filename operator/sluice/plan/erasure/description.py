@@ -23,6 +23,8 @@ def describe_erasure(erasure: Erasure, plan: ErasurePlan) -> PlanDescription:
         PlanFact("Cluster", name_cluster(spec.cluster_ref), is_background=True),
         *describe_erasure_plan(spec.topic, plan, allows_early_compaction=spec.allow_early_compaction),
     ]
+    if spec.key_framing is not None:
+        facts.append(PlanFact("Key framing", spec.key_framing.value, is_background=True))
     if erasure.status.archives:
         facts.append(PlanFact("Archives", describe_hiding(spec.topic, erasure.status.archives)))
     facts.append(PlanFact("Key's Secret", spec.secret_name, is_background=True))

@@ -3,14 +3,16 @@
 Replays' ranges and filters are ignored: a replay may have copied records of the key that the topic no longer has.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from sluice.api.body import spec_of, status_of
 from sluice.api.erasure import Copy
 from sluice.api.erasure_terms import CopyPlace
+from sluice.api.objects import key_of
 from sluice.api.storage_status import BrokerVolume, BrokerVolumeState
+from sluice.plan.ownership import EVERY_NAMESPACE
 from sluice.plan.released_messages import translate_copy_place
 from sluice.plan.replicas.broker_volumes import name_unused_volume
 from sluice.plan.replicas.stray_folders import StrayFolder
@@ -133,6 +135,45 @@ def _describe_source(replay: CopyingReplay, topic: ClusterTopic) -> str:
     if replay.begun:
         return f"it is a source of {topic.topic}, through ReplayJob {replay.job}"
     return f"ReplayJob {replay.job} is about to copy its records to {topic.topic}"
+
+
+def list_namespaces(clusters: Iterable[Spec]) -> set[str]:
+    """The namespaces that may use any of these MessagingClusters (unparsed objects), or `EVERY_NAMESPACE`."""
+    return {
+        namespace
+        for body in clusters
+        for namespace in (body["metadata"]["namespace"], *(spec_of(body).get("allowedNamespaces") or ()))
+    }
+
+
+def may_use(namespace: str, cluster: Spec) -> bool:
+    """Whether a namespace may use a MessagingCluster, and so may learn its name."""
+    return not list_namespaces([cluster]).isdisjoint({namespace, EVERY_NAMESPACE})
+
+
+def list_unread_clusters(namespace: str, own: Sequence[Spec], unread: Collection[Sequence[Spec]]) -> list[Copy]:
+    """The Kafka clusters whose past replays are unknown. Each is given as the MessagingClusters that lead to it.
+
+    Only those that the erasure's ``namespace`` may use are named. Another one is counted if some namespace may use both
+    it and the erasure's ``own`` Kafka cluster, because only then can a replay copy records there.
+    """
+    copies = []
+    others = 0
+    sources = list_namespaces(own)
+    for clusters in unread:
+        usable = [key_of(body) for body in clusters if may_use(namespace, body)]
+        if usable:
+            why = "Sluice couldn't read its audit log or ledger, so earlier replays into this cluster aren't listed"
+            copies.append(Copy(place=CopyPlace.OTHER, where=str(usable[0]), why=why))
+        elif EVERY_NAMESPACE in sources or sources & list_namespaces(clusters):
+            others += 1
+    if others:
+        why = (
+            f"Sluice couldn't check whether another namespace has replayed records to "
+            f"{format_count(others, 'cluster')} that this namespace can't use. The operator's log has the details"
+        )
+        copies.append(Copy(place=CopyPlace.OTHER, where="unchecked clusters", why=why))
+    return copies
 
 
 def list_stray_copies(topic: str, disks: Mapping[int, Sequence[StrayFolder] | None]) -> list[Copy]:

@@ -3,18 +3,18 @@
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Final, NamedTuple
 
-from sluice.api.erasure import Copy, ErasureMethod, ErasurePlan, KeyInPartition, RecordPlace
-from sluice.api.erasure_terms import CopyPlace
+from sluice.api.erasure import ErasureMethod, ErasurePlan, KeyInPartition, RecordPlace
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.text import name_items
+from sluice.plan.times import truncate_to_ms
 
 MOST_OFFSETS: Final = 400
 """Most offsets with the key that are stored for a partition: about as many fit into a replay's CEL filter."""
 MOST_SCHEMAS: Final = 100
 _LONGEST_HEADER: Final = 100
+_SECOND: Final = timedelta(seconds=1)
 
 
 class ReplicaSpan(NamedTuple):
@@ -33,6 +33,8 @@ class KeySearch:
     Attributes:
         at: the time at which ``end`` was fixed: later records aren't read.
         value: offset of the last record with the key that isn't a tombstone.
+        requested_at: the time of the erasure's request, if it is unknown where the partition ended at that time.
+        late_value: offset of a value of the key whose timestamp shows that it was written after ``requested_at``.
         latest_ms: the latest timestamp of all records.
         schema_ids: with ``any_id``, all of the key's (`split_schema_id`); else the others under which it has a value.
         any_id: whether records under other schema ids count as the key's, their tombstones included.
@@ -48,6 +50,8 @@ class KeySearch:
     offsets: list[int] = field(default_factory=list)
     last: int = -1
     value: int | None = None
+    requested_at: datetime | None = None
+    late_value: int | None = None
     latest_ms: int = 0
     schema_ids: set[int] = field(default_factory=set)
     any_id: bool = False
@@ -59,7 +63,7 @@ class KeySearch:
         """Whether the search has reached the end of its range."""
         return self.position >= self.end
 
-    def note(self, offset: int, *, tombstone: bool) -> None:
+    def note(self, offset: int, *, tombstone: bool, timestamp_ms: int = 0) -> None:
         """Count a record that has the key."""
         self.records += 1
         self.last = offset
@@ -67,6 +71,26 @@ class KeySearch:
             self.offsets.append(offset)
         if not tombstone:
             self.value = offset
+            if self._is_after_request(timestamp_ms):
+                self.late_value = offset
+
+    def _is_after_request(self, timestamp_ms: int) -> bool:
+        """Whether a timestamp is from the time between the request and the start of this search.
+
+        Offsets can't tell that, so producers' clocks have to. A timestamp far beyond the search's start is wrong, and
+        mustn't prevent the erasure. The allowance for that is the search's delay, so a prompt search trusts no clock.
+        Both times are cut to seconds.
+        """
+        if self.requested_at is None:
+            return False
+        latest = self.at + (self.at - self.requested_at)
+        return truncate_to_ms(self.requested_at + _SECOND) <= timestamp_ms < truncate_to_ms(latest + _SECOND)
+
+    def extend(self, end: int, at: datetime) -> None:
+        """Move the end of the range to where the partition ends at the time ``at``."""
+        self.position = min(self.position, self.end)  # batches beyond the previous end were passed, but not searched
+        self.end = end
+        self.at = at
 
     def match_key(self, key: bytes, other: bytes, header: bytes | None, *, tombstone: bool) -> bool:
         """Whether a record's key, ``other``, counts as the erased ``key``. Keys may start with a schema registry's id.
@@ -83,8 +107,8 @@ class KeySearch:
         if ours[1] != theirs[1]:
             return False
         counts = self.any_id or other == key
-        # Without `any_id`, only the ids under which the key still has a value are noted, for a warning.
-        should_note_id = self.any_id or (ours[0] and theirs[0] and not counts and not tombstone)
+        # Without `any_id`, only the ids under which the key still has a value are noted, for a refusal.
+        should_note_id = self.any_id or not (counts or tombstone)
         if should_note_id and len(self.schema_ids) < MOST_SCHEMAS:
             self.schema_ids.add(theirs[0])
         if counts and header and len(header) <= _LONGEST_HEADER:
@@ -115,23 +139,9 @@ def list_erased_keys(key: bytes, plan: ErasurePlan) -> dict[bytes, bytes | None]
     return {form: bytes.fromhex(plan.key_header) if plan.key_header and form == bare else None for form in forms}
 
 
-def find_key_variants(topic: str, readings: Iterable[KeySearch]) -> list[Copy]:
-    """An entry for ``status.copies`` if the topic has the same key under other schema ids, which isn't erased."""
-    ids = sorted({number for reading in readings if not reading.any_id for number in reading.schema_ids})
-    if not ids:
-        return []
-    why = (
-        "these records have a key that differs from the erased key only in bytes 2 to 5. If a schema registry's "
-        "serializer wrote the keys, these bytes are the schema id. In that case, set spec.schema.keyFraming: "
-        "Confluent in the Topic and erase the key again, or erase the key with each of these ids too"
-    )
-    return [
-        Copy(
-            place=CopyPlace.TOPIC,
-            where=f"topic {topic}, under {name_items('schema id', [str(number) for number in ids])}",
-            why=why,
-        )
-    ]
+def may_have_schema_id(key: bytes, readings: Iterable[KeySearch]) -> bool:
+    """Whether the key looks as if a schema registry's serializer had written it."""
+    return bool(split_schema_id(key)[0]) or any(reading.header for reading in readings)
 
 
 def search_spans(topic: TopicDescription, method: ErasureMethod) -> list[ReplicaSpan]:
@@ -202,10 +212,28 @@ def last_places(readings: Iterable[KeySearch]) -> list[RecordPlace]:
     return [RecordPlace(partition=number, offset=offset) for number, offset in sorted(last.items())]
 
 
-def find_value(readings: Iterable[KeySearch]) -> RecordPlace | None:
-    """Partition and offset of a record with the key that isn't a tombstone; None if the searches found none."""
-    hits = ((search.span.partition, search.value) for search in readings if search.value is not None)
+def find_value(readings: Iterable[KeySearch], ends: Sequence[int] = ()) -> RecordPlace | None:
+    """The place of a record with the key that isn't a tombstone, and isn't before its partition's entry in ``ends``."""
+    starts = dict(enumerate(ends))
+    for search in readings:
+        if search.value is not None and search.value >= starts.get(search.span.partition, 0):
+            return RecordPlace(partition=search.span.partition, offset=search.value)
+    return None
+
+
+def find_late_value(readings: Iterable[KeySearch]) -> RecordPlace | None:
+    """The place of a value of the key that was written between the erasure's request and its first search."""
+    hits = ((search.span.partition, search.late_value) for search in readings if search.late_value is not None)
     return next((RecordPlace(partition=number, offset=offset) for number, offset in hits), None)
+
+
+def extend_ends(ends: Sequence[int], readings: Sequence[KeySearch]) -> list[int]:
+    """Move each partition's end past the key's last record, but no further.
+
+    Kafka may have deleted later values of the key that an archive still has, and these must not be hidden.
+    """
+    known = dict(enumerate(ends))
+    return [max(known.get(search.span.partition, 0), search.last + 1) for search in readings]
 
 
 def offsets_of(readings: Sequence[KeySearch]) -> Mapping[int, Sequence[int]] | None:

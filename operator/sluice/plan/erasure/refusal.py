@@ -1,19 +1,22 @@
 """Reasons to refuse an erasure, or to stop it. They are checked before each step."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import timedelta
 
+from sluice.api.choices import Framing
 from sluice.api.erasure import ErasureMethod, ErasurePlan
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Erasure, Key
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.plan.erasure.compaction_settings import settings_to_lower
+from sluice.plan.erasure.key_search import KeySearch
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.read_only import is_read_only
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.tenant.used_names import NameKind, UsedName
+from sluice.plan.text import name_items
 from sluice.plan.times import describe_duration
 from sluice.plan.topic.changes import is_reserved
 from sluice.plan.topic.record_lifetime import MIN_LAG, policies_in
@@ -90,6 +93,7 @@ def explain_refused_erasure(erasure: Erasure, target: ErasureTarget) -> str | No
         or _explain_kept(erasure, target)
         or _explain_changed(erasure, target)
         or _explain_too_early(erasure, target)
+        or _explain_other_framing(erasure, target)
     )
 
 
@@ -192,6 +196,34 @@ def _explain_raised_setting(erasure: Erasure, target: ErasureTarget) -> str | No
                 " Erasure"
             )
     return None
+
+
+def _explain_other_framing(erasure: Erasure, target: ErasureTarget) -> str | None:
+    if erasure.spec.key_framing is not Framing.NONE or not target.framed_keys:
+        return None
+    return (
+        f"spec.keyFraming is None, but the Topic declares that the keys of topic {erasure.spec.topic} have schema ids "
+        "(spec.schema.keyFraming). Erase the key without spec.keyFraming, or correct the Topic"
+    )
+
+
+def explain_other_ids(erasure: Erasure, readings: Iterable[KeySearch]) -> str | None:
+    """The reason to stop if the key seems to have values under schema ids that the erasure would leave.
+
+    Only the user can tell, because two long numbers can differ in the same bytes as two schema ids.
+    """
+    ids = sorted({number for reading in readings if not reading.any_id for number in reading.schema_ids})
+    if not ids or erasure.spec.key_framing is Framing.NONE:
+        return None
+    forms = [f"under {name_items('schema id', [str(number) for number in ids if number])}"] if ids[-1] else []
+    if 0 in ids:
+        forms.append("without a schema id in front")
+    return (
+        f"topic {erasure.spec.topic} or its archive seems to contain the same key {' and '.join(forms)}, and these "
+        "values would remain. If a schema registry's serializer writes the keys, erase the key with spec.keyFraming: "
+        "Confluent (topic erase --key-framing Confluent), which covers every schema id. If keys that differ in their "
+        "first five bytes are different keys, as numbers are, erase it with spec.keyFraming: None"
+    )
 
 
 def _explain_too_early(erasure: Erasure, target: ErasureTarget) -> str | None:

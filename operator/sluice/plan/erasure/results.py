@@ -13,7 +13,7 @@ from sluice.plan.erasure.archives import list_hidden
 from sluice.plan.erasure.compaction_settings import TOMBSTONES_KEPT
 from sluice.plan.erasure.expiry import RecordExpiry, expiry_of
 from sluice.plan.erasure.key_search import KeySearch, last_places, offsets_of, partitions_with_key, searched_until
-from sluice.plan.erasure.refusal import ErasureTarget, describe_minimum_retention
+from sluice.plan.erasure.refusal import ErasureTarget, describe_minimum_retention, explain_other_ids
 from sluice.plan.erasure.steps import ERASURE_TIMEOUT, RecordAhead
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import describe_duration, format_time
@@ -228,12 +228,25 @@ def all_gone_result(
     return ErasureResult(phase=ErasurePhase.ERASED, at=now, message=message, brokers=before.brokers)
 
 
-def written_again_result(name: str, place: RecordPlace, now: datetime) -> ErasureResult:
-    """The result when a producer has written the key again, at ``place``, after the erasure began."""
+def find_early_result(
+    erasure: Erasure, readings: Sequence[KeySearch], new_value: RecordPlace | None, now: datetime
+) -> ErasureResult | None:
+    """The result of an erasure that would destroy ``new_value`` or leave the key under another schema id; else None."""
+    if new_value is not None:
+        return _written_again_result(erasure, new_value, now)
+    why = explain_other_ids(erasure, readings)
+    return None if why is None else stopped_result(erasure.status, why, now)
+
+
+def _written_again_result(erasure: Erasure, place: RecordPlace, now: datetime) -> ErasureResult:
+    """The result when a producer has written the key again, at ``place``, after the erasure's request."""
+    earlier = "Nothing was erased in Kafka"
+    if erasure.status.compaction is not None:
+        earlier = "The earlier records may still exist, and any tombstones that Sluice has written for them remain"
     message = (
-        f"the key isn't erased, because a producer wrote it to topic {name} again during the erasure (partition "
-        f"{place.partition}, offset {place.offset}). Tombstones were written for the earlier records, but those "
-        "records may still exist. Stop the producer, and then erase the key again"
+        f"the key isn't erased, because a producer wrote it to topic {erasure.spec.topic} again (partition "
+        f"{place.partition}, offset {place.offset}) after the request of {format_time(erasure.created)}. {earlier}. To "
+        "erase all of the key's records, including the new one, stop the producer, and then erase the key again"
     )
     return ErasureResult(phase=ErasurePhase.WRITTEN_AGAIN, at=now, message=message, left=[place])
 
