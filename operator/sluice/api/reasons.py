@@ -215,6 +215,7 @@ class Reason(StrEnum):
     RUNNING = "Running"
     HOLDING = "Holding"
     WORKERS_NOT_STARTED = "WorkersNotStarted"
+    WORKERS_FAILING = "WorkersFailing"
     SUSPENDED = "Suspended"
     CANCELLED = "Cancelled"
     REVOKED = "Revoked"

@@ -35,7 +35,7 @@ _CREDENTIALS_FOLDER: Final = "/credentials"
 SOURCE_FOLDER: Final = "source"
 TARGET_FOLDER: Final = "target"
 """Subfolders of the mounted credentials, if source and target are in two clusters."""
-_FINAL_EXIT_CODES: Final = (2, 11, 12, 13, 16)
+FINAL_EXIT_CODES: Final = (2, 11, 12, 13, 16)
 """Worker exit codes that another try wouldn't change (``sluice.worker.errors.ExitCode``)."""
 FAULTLESS_EXIT_CODES: Final = (10, 15)
 """Exit codes of a worker that was fenced by another, or told to stop. They use up no retry."""
@@ -247,7 +247,7 @@ def _make_failure_rules() -> list[MutableBody]:
     worker, failed = {"containerName": WORKER_CONTAINER}, {"operator": "NotIn", "values": [0]}
     harmless = sorted(FAULTLESS_EXIT_CODES + OUTAGE_EXIT_CODES)
     return [
-        {"action": "FailJob", "onExitCodes": {**worker, "operator": "In", "values": list(_FINAL_EXIT_CODES)}},
+        {"action": "FailJob", "onExitCodes": {**worker, "operator": "In", "values": list(FINAL_EXIT_CODES)}},
         {"action": "Ignore", "onExitCodes": {**worker, "operator": "In", "values": harmless}},
         {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]},
         {"action": "Count", "onExitCodes": worker | failed},

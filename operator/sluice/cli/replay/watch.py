@@ -8,6 +8,7 @@ import typer
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import ReplayJob, find_condition
+from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, ReplayPhase, Wanted
 from sluice.api.replay_spec import Mode
 from sluice.cli.kubernetes import get_resource, with_kubernetes
@@ -25,6 +26,7 @@ from sluice.plan.replay.suspend_resume_cancel import ControlAct, apply_control_t
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
 
+_WORKER_PROBLEMS: Final = (Reason.WORKERS_NOT_STARTED, Reason.WORKERS_FAILING)
 _POLL_SECONDS: Final = 1.0
 """Seconds between two reads of the ReplayJob; the operator writes progress at most every two seconds."""
 _COMPLETED: Final = (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
@@ -131,7 +133,7 @@ def _describe_state(job: ReplayJob) -> str:
     ready = find_condition(job, ConditionType.READY)
     if progress is None:
         return describe_after_phase(job)
-    if ready is not None and job.status.phase is ReplayPhase.SUSPENDED:
+    if ready is not None and (job.status.phase is ReplayPhase.SUSPENDED or ready.reason in _WORKER_PROBLEMS):
         return f"{progress.percent}%: {ready.message}"
     return f"{progress.percent}%, {describe_progress(job)}"
 

@@ -58,17 +58,19 @@ from sluice.plan.replay.progress import (
 )
 from sluice.plan.replay.status_messages import (
     ReplayReport,
-    find_not_started_message,
+    find_worker_problem,
     report_progress,
     report_started,
     report_suspended_copy,
 )
 from sluice.plan.replay.suspend_resume_cancel import wanted_state
+from sluice.plan.replay.worker_progress import read_worker_progress
 from sluice.plan.times import format_time
 from sluice.plan.warnings.stored_warnings import (
     add_warnings,
 )
 from sluice.plan.warnings.warning_codes import list_texts
+from sluice.plan.workers.pods import WorkerProblem
 from sluice.worker.assignment import KafkaAccesses
 
 logger = logging.getLogger(__name__)
@@ -298,7 +300,8 @@ class RunningReplays:
         lower_bounds = lowest_positions(plan, reported, running.offsets)
         work = WorkerPlan(running.assignment, shard_count(plan), plan.epoch)
         workers = await self._jobs.observe(workers_of(job), work)
-        workers = replace(workers, not_started=find_not_started_message(job))
+        if (problem := find_worker_problem(job)) is not None:
+            workers = replace(workers, not_started=problem.message)
 
         decision = decide_replay_step(plan, positions, lower_bounds, workers, job.status.start_time, deadline, now)
         if decision.reason is Reason.POSITION_LOST:  # permanent, so read again: the coordinator may still be loading
@@ -365,13 +368,18 @@ class RunningReplays:
         known_outage = last.outage if last is not None and last.positions == measured.positions else None
         outage = find_outage(self._jobs.pods.last_observation(job.key).exits, known_outage, moved_at)
         measured = measured.model_copy(update={"holding": describe_pauses(job.spec.pace, pauses), "outage": outage})
-        waits = bool(outage or measured.holding)
-        not_started = self._jobs.pods.explain_delay(job.key, moved_at, has_other_cause=waits)
+        failure = self._jobs.pods.explain_failure(
+            job.key, lambda worker: read_worker_progress(positions, plan.shards, worker)
+        )
+        waits = bool(failure or outage or measured.holding)
+        problem = None if failure is None else WorkerProblem(Reason.WORKERS_FAILING, failure)
+        if delay := self._jobs.pods.explain_delay(job.key, moved_at, has_other_cause=waits):
+            problem = WorkerProblem(Reason.WORKERS_NOT_STARTED, delay)
         now = self._context.clock()
         interval = _progress_every(job)
         if running.reported is not None and (left := running.reported + interval - now) > timedelta(0):
             return ReplayReport(measured=measured, requeue_after=left.total_seconds())
-        report = report_progress(job, plan, measured, not_started)
+        report = report_progress(job, plan, measured, problem)
         if report is not None:
             running.reported = now
             running.sample = sample

@@ -1,7 +1,7 @@
 """The workers of a restore: their start positions, assignment, credentials, options and Job."""
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Final
@@ -25,6 +25,7 @@ from sluice.manifests.workers import with_default_resources
 from sluice.plan.hold.deny_acls import EVERYBODY, topic_deny_acls
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.progress import find_outage
+from sluice.plan.replay.worker_progress import read_worker_progress
 from sluice.plan.restore.compaction_limits import count_trackable_keys
 from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.restore.progress import Positions, list_bookmarks
@@ -196,7 +197,7 @@ class RestoreWorkers:
         await self._access.keep(workers, archive, repository, options)
         if not state.exist:
             await self._jobs.start(workers, prepared.work)
-        return self._explain_delay(key, positions)
+        return self._explain_delay(key, positions) or self._explain_failure(key, positions, plan.assign_shards)
 
     async def pause(self, current: RestorePass) -> None:
         """Delete the workers and their copy of the root key. `keep_running` starts new ones."""
@@ -221,6 +222,15 @@ class RestoreWorkers:
     def _explain_delay(self, key: Key, positions: Positions) -> str:
         delay = self._jobs.pods.explain_delay(key, self._context.clock(), has_other_cause=False)
         return _name_template(delay or self._explain_outage(key, positions))
+
+    def _explain_failure(
+        self, key: Key, positions: Positions, list_shards: Callable[[], Mapping[TopicPartition, int]]
+    ) -> str:
+        """Describe the failure of a worker that has made no progress since, if any."""
+        failure = self._jobs.pods.explain_failure(
+            key, lambda worker: read_worker_progress(positions, list_shards(), worker)
+        )
+        return _name_template(failure or "")
 
     def _explain_outage(self, key: Key, positions: Positions) -> str:
         """Describe the outage because of which a worker has exited since the ``positions`` last changed, if any."""

@@ -155,6 +155,7 @@ class StandbyWorkers(RestoreWorkers):
         context = self._context
         current = step.current
         key = step.current.cluster.key
+        step.known.warnings.pop("workers", None)
         unassigned = list_unassigned_topics(step)
         if unassigned.issuperset(step.record.topics):
             await self.pause(current)
@@ -186,6 +187,12 @@ class StandbyWorkers(RestoreWorkers):
         await self._access.keep(workers, step.archive, step.repository, options)
         if not state.exist:
             await self._jobs.start(workers, work.plan)
+        # Only a warning, because a worker that is being restarted mustn't block a promotion.
+        failure = self._explain_failure(
+            key, step.positions, lambda: {place: fill.shard for place, fill in step.record.fills.items()}
+        )
+        if failure:
+            step.known.warnings["workers"] = [failure]
         return self._explain_delay(key, step.positions)
 
     async def _prepare_work(self, step: StandbyPass, workers: WorkerSet, unassigned: frozenset[str]) -> _StandbyWork:

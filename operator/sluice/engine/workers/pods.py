@@ -4,7 +4,7 @@ A machine that dies and a Kafka that is unreachable use up no retries, and worke
 """
 
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
@@ -20,6 +20,7 @@ from sluice.kube.object_events import list_events
 from sluice.manifests.workers import WORKER_CONTAINER
 from sluice.plan.pod_start_problems import TIME_TO_START, explain_wait, find_refusal, is_late
 from sluice.plan.text import format_count
+from sluice.plan.workers.failures import FailureWatch, list_failures
 from sluice.plan.workers.pods import (
     WorkerExit,
     all_gave_up,
@@ -66,7 +67,7 @@ class PodObservation:
 
 
 class WorkerPods:
-    """Ends pods that have no worker any more, and knows why workers haven't started for a minute."""
+    """Ends pods that have no worker any more, and knows why workers fail, or haven't started for a minute."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -74,6 +75,7 @@ class WorkerPods:
         self._missing_since: dict[Key, tuple[str, datetime]] = {}
         """With the UID of the Kubernetes Job."""
         self._delays: dict[Key, _Delay] = {}
+        self._failures: dict[Key, FailureWatch] = {}
 
     def forget(self, key: Key) -> None:
         """Drop what is remembered about the pods of an owner that is deleted, or that starts its workers again."""
@@ -81,9 +83,10 @@ class WorkerPods:
         self.forget_delay(key)
 
     def forget_delay(self, key: Key) -> None:
-        """Stop reporting an owner's workers as late, because they are new or suspended."""
+        """Stop reporting an owner's workers as late or failing, because they are new or suspended."""
         self._missing_since.pop(key, None)
         self._delays.pop(key, None)
+        self._failures.pop(key, None)
 
     def last_observation(self, key: Key) -> PodObservation:
         """The pods of this owner's workers, as `check` saw them last."""
@@ -93,7 +96,7 @@ class WorkerPods:
         """Check the pods of the Kubernetes Job ``found``, at most every `_CHECK_EVERY`.
 
         This removes pods on lost Kubernetes nodes, stops sidecars that outlive a failed worker, and notes why workers
-        haven't started. If all workers have given up, it deletes the Job and returns False.
+        fail or haven't started. If all workers have given up, it deletes the Job and returns False.
         """
         key = workers.owner.key
         now = self._context.clock()
@@ -113,6 +116,8 @@ class WorkerPods:
         if found["spec"].get("suspend"):
             self.forget_delay(key)
             return True
+        is_reported = any(c.reason == Reason.WORKERS_FAILING for c in workers.owner.status.conditions)
+        self._failures.setdefault(key, FailureWatch(is_reported)).failures = list_failures(found, pods, now)
         if delay := await self._explain_missing(workers, found, pods) or await self._explain_late(pods):
             self._delays[key] = delay
         else:
@@ -121,6 +126,11 @@ class WorkerPods:
             return True
         await kube.delete("batch/v1", "Job", key.namespace, meta["name"], uid=meta["uid"])
         return False
+
+    def explain_failure(self, key: Key, read_progress: Callable[[int], object]) -> str | None:
+        """Sentences on a worker that has failed, until ``read_progress`` returns another value for its index."""
+        watch = self._failures.get(key)
+        return watch.explain(read_progress) if watch else None
 
     def explain_delay(self, key: Key, moved: datetime, *, has_other_cause: bool) -> str | None:
         """A sentence on workers that don't run, or None. ``moved`` is the time of the last observed progress.

@@ -303,6 +303,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.REVOKED: Advice(Severity.NOTE, _REST),
     Reason.REFUSED: Advice(Severity.ERROR, "the replay, which hasn't copied any records or moved any offsets"),
     Reason.WORKERS_NOT_STARTED: Advice(Severity.ERROR, _REST, _WORKERS),
+    Reason.WORKERS_FAILING: Advice(Severity.ERROR, _REST, _WORKERS),
     Reason.WORKER_FAILED: Advice(Severity.ERROR, _REST, _LOG),
     Reason.DEADLINE_EXCEEDED: Advice(Severity.ERROR, _REST),
     Reason.POSITION_LOST: Advice(Severity.ERROR, _REST),

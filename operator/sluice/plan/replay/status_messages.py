@@ -37,6 +37,7 @@ from sluice.plan.replay.planning.redrive_start_offsets import name_takers
 from sluice.plan.replay.suspend_resume_cancel import describe_revocation, wanted_state
 from sluice.plan.text import format_count, join_sentences, name_items
 from sluice.plan.times import format_rfc3339, format_time, to_utc
+from sluice.plan.workers.pods import WorkerProblem
 
 IDLE_SECONDS: Final = 60.0
 """Poll interval for a replay that waits for users. A change of the ReplayJob wakes it at once."""
@@ -134,25 +135,28 @@ def report_started(job: ReplayJob, plan: ReplayPlan, now: datetime) -> ReplayRep
     # As with a Kubernetes Job: the deadline starts again when it is resumed.
     begun = None if job.status.phase is ReplayPhase.SUSPENDED else job.status.start_time
     fields = {"plan": plan, "start_time": begun or now.replace(microsecond=0)}
-    running = _report_running(job, plan, job.status.progress, find_not_started_message(job))
+    running = _report_running(job, plan, job.status.progress, find_worker_problem(job))
     return replace(running, phase=ReplayPhase.RUNNING, fields=fields, goes_on=True)
 
 
 def report_progress(
-    job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress, not_started: str | None
+    job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress, problem: WorkerProblem | None
 ) -> ReplayReport | None:
     """Report a running replay's progress; None if the status already shows it.
 
-    ``not_started`` explains why the workers aren't running, and is None if they are.
+    ``problem`` explains why the workers aren't running, and is None if they are.
     """
-    report, before = _report_running(job, plan, measured, not_started), job.status.progress
+    report, before = _report_running(job, plan, measured, problem), job.status.progress
     words = (report.reason.value, report.message)
     shown = {c.type: (c.reason, c.message) for c in job.status.conditions}  # an error may have left its own
     same_words = shown == {"Ready": words, "Reconciling": words, "Planned": (Reason.PLANNED.value, report.planned)}
     if same_words and before is not None and _worth_writing(before) == _worth_writing(measured):
         return None
-    # Publish the Event only when the problem first appears.
-    warns = not_started is not None and find_not_started_message(job) is None
+    # Publish an Event when a problem first appears, and for each further failure.
+    known = find_worker_problem(job)
+    warns = problem is not None and problem != known
+    if problem is not None and known is not None and problem.reason is known.reason is Reason.WORKERS_NOT_STARTED:
+        warns = False
     return replace(report, fields={"progress": measured}, event="Warning" if warns else None)
 
 
@@ -162,10 +166,10 @@ def _worth_writing(progress: ReplayProgress) -> tuple[object, ...]:
 
 
 def _report_running(
-    job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress | None, not_started: str | None
+    job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress | None, problem: WorkerProblem | None
 ) -> ReplayReport:
-    if not_started is not None:
-        reason, message = Reason.WORKERS_NOT_STARTED, not_started
+    if problem is not None:
+        reason, message = problem
     elif measured is not None and (outage := measured.outage) is not None:
         reason = Reason(outage.reason)
         message = f"no progress since {format_time(outage.since)}, but the workers keep retrying: {outage.message}"
@@ -180,9 +184,12 @@ def _report_running(
     )
 
 
-def find_not_started_message(job: ReplayJob) -> str | None:
-    """The message of the replay's conditions on workers that don't run, or None."""
-    return next((c.message for c in job.status.conditions if c.reason == Reason.WORKERS_NOT_STARTED), None)
+def find_worker_problem(job: ReplayJob) -> WorkerProblem | None:
+    """The problem with its workers that the replay's conditions report, or None."""
+    reasons = (Reason.WORKERS_NOT_STARTED, Reason.WORKERS_FAILING)
+    return next(
+        (WorkerProblem(Reason(c.reason), c.message) for c in job.status.conditions if c.reason in reasons), None
+    )
 
 
 def report_suspended(job: ReplayJob, how_far: str) -> ReplayReport:

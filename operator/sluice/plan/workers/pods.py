@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from sluice.api.body import spec_of, status_of
 from sluice.api.reasons import Reason
@@ -28,8 +28,9 @@ _STEADY: Final = timedelta(minutes=15)
 _LONGEST_BACK_OFF: Final = timedelta(minutes=11)
 """Time after a pod's failure within which Kubernetes creates the next one."""
 _INDEX: Final = "batch.kubernetes.io/job-completion-index"
-_HARMLESS_EXIT_CODES: Final = frozenset({0, *FAULTLESS_EXIT_CODES, *OUTAGE_EXIT_CODES})
+HARMLESS_EXIT_CODES: Final = frozenset({0, *FAULTLESS_EXIT_CODES, *OUTAGE_EXIT_CODES})
 """The exit codes that a Kubernetes Job doesn't count as failures."""
+OUT_OF_MEMORY: Final = "ran out of memory (OOMKilled): increase spec.template.resources.limits.memory"
 _REASONS: Final = {
     "POSITION_LOST": Reason.POSITION_LOST,
     "RANGE_LOST": Reason.RANGE_LOST,
@@ -45,6 +46,13 @@ class WorkerExit:
     exit_code: int
     code: str = ""
     error: str = ""
+
+
+class WorkerProblem(NamedTuple):
+    """The reason and the message of a condition about workers that don't start, or that keep failing."""
+
+    reason: Reason
+    message: str
 
 
 def worker_state_in(pod: Pod, state: str) -> Mapping[str, Any] | None:
@@ -74,7 +82,7 @@ def _time(ended: WorkerExit) -> float:
     return ended.at.timestamp() if ended.at else 0.0
 
 
-def _index(pod: Pod) -> str | None:
+def worker_index(pod: Pod) -> str | None:
     """The completion index of a worker's pod."""
     index: str | None = (pod["metadata"].get("annotations") or {}).get(_INDEX)
     return index
@@ -116,7 +124,7 @@ def _is_done(pod: Pod) -> bool:
 
 def count_missing(job: Mapping[str, Any], pods: Iterable[Pod]) -> int:
     """Number of workers of a Kubernetes Job that aren't done, and have no pod."""
-    present = {_index(pod) for pod in pods if status_of(pod).get("phase") != "Failed" or _is_done(pod)}
+    present = {worker_index(pod) for pod in pods if status_of(pod).get("phase") != "Failed" or _is_done(pod)}
     for span in filter(None, (status_of(job).get("completedIndexes") or "").split(",")):
         first, _, last = span.partition("-")
         present |= set(map(str, range(int(first), int(last or first) + 1)))
@@ -183,12 +191,12 @@ def all_gave_up(pods: Sequence[Pod], now: datetime) -> bool:
     newest: dict[str, WorkerExit] = {}
     for pod in pods:
         for ended in worker_exits([pod]):
-            worker = _index(pod) or pod["metadata"].get("name", "")
+            worker = worker_index(pod) or pod["metadata"].get("name", "")
             newest[worker] = max(ended, newest.get(worker, ended), key=_time)
     codes = {ended.exit_code for ended in newest.values()}
     return (
         not codes.isdisjoint(OUTAGE_EXIT_CODES)
-        and codes <= _HARMLESS_EXIT_CODES
+        and codes <= HARMLESS_EXIT_CODES
         and all(end.at is not None and end.at + _PATIENCE < now for end in worker_exits(pods))
     )
 
@@ -201,7 +209,7 @@ def steady_workers(pods: Iterable[Pod], now: datetime) -> frozenset[int]:
         if (running := worker_state_in(pod, "running"))
         and not has_ended(pod)
         and "deletionTimestamp" not in pod["metadata"]
-        and (index := _index(pod)) is not None
+        and (index := worker_index(pod)) is not None
         and running.get("startedAt")
         and datetime.fromisoformat(running["startedAt"]) + _STEADY < now
     )
@@ -215,7 +223,7 @@ class JobState:
     failure: tuple[Reason, str] | None = None
     suspended: bool = False
     not_started: str | None = None
-    """The sentence that the status has on workers that don't run."""
+    """The sentence that the status has on workers that don't start, or that keep failing."""
     cause: str | None = None
     """The failure's message without its advice for a ReplayJob; None if it has no such advice."""
 
@@ -243,16 +251,16 @@ def _explain_failure(pods: Sequence[Mapping[str, Any]]) -> str:
         return f". {eviction}"
     workers = [worker_state_in(pod, "terminated") or {} for pod in pods]
     if any(ended.get("reason") == "OOMKilled" for ended in workers):
-        return ". A worker ran out of memory (OOMKilled): increase spec.template.resources.limits.memory"
-    if any(ended.get("exitCode", 0) not in _HARMLESS_EXIT_CODES for ended in workers):
+        return f". A worker {OUT_OF_MEMORY}"
+    if any(ended.get("exitCode", 0) not in HARMLESS_EXIT_CODES for ended in workers):
         return ""
     for pod, worker in zip(pods, workers, strict=True):
-        if not worker.get("exitCode") and (sentence := _describe_failed_injection(pod)):
+        if not worker.get("exitCode") and (sentence := describe_failed_injection(pod)):
             return f". {sentence}"
     return ""
 
 
-def _describe_failed_injection(pod: Mapping[str, Any]) -> str | None:
+def describe_failed_injection(pod: Mapping[str, Any]) -> str | None:
     """A sentence on the first container other than the worker that has exited with an error."""
     status = status_of(pod)
     containers = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
@@ -271,7 +279,7 @@ def _last_failure(pods: Sequence[Mapping[str, Any]]) -> JobState | None:
     terminations: list[tuple[str, str]] = []
     for pod in pods:
         ended = worker_state_in(pod, "terminated") or {}
-        if ended.get("exitCode", 0) not in _HARMLESS_EXIT_CODES and ended.get("message"):
+        if ended.get("exitCode", 0) not in HARMLESS_EXIT_CODES and ended.get("message"):
             terminations.append((ended.get("finishedAt") or "", ended["message"]))
     for _, message in sorted(terminations, reverse=True):
         try:
