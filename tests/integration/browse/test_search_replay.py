@@ -30,7 +30,7 @@ from tests.integration.support.replay_writing import Writer, source_of, target_o
 SEARCHES = int(os.environ.get("SLUICE_TEST_SEARCHES", "24"))
 KEYS = (
     ["--key", "a", "--key", "customer-7"],
-    ["--key", ""],
+    ["--hex", "--key", "0x"],
     ["--key", "grün"],
     ["--key-prefix", "a", "--key-prefix", "customer"],
     ["--key", "0x6772c3bc6e", "--key", "a"],

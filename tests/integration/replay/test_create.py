@@ -62,9 +62,8 @@ async def test_a_date_given_as_an_offset_is_rejected_and_a_rewind_that_skips_rec
     here: World, kafka: KafkaCluster, kubeconfig: Path
 ) -> None:
     name = await make_consumed_topic(here, kafka)  # offset 4 of 5
-    for flags in (("--rewind", name, "--to"), ("--source", name, "--target", f"{name}-again", "--from")):
-        code, said = await create(here, kubeconfig, *flags, "1706745600000")
-        assert (code, f"use {flags[-1]} 2024-02-01T00:00:00Z if you mean the time" in said) == (2, True), said
+    code, said = await create(here, kubeconfig, "--rewind", name, "--to", "1706745600000")
+    assert (code, "use --to 2024-02-01T00:00:00Z if you mean the time" in said) == (2, True), said
     code, said = await create(here, kubeconfig, "--rewind", name, "--to", "Latest")
     assert (code, f"skips up to 1 record that it hasn't read: 1 in {name}" in said) == (1, True), said
     assert await names(here) == []

@@ -284,6 +284,32 @@ async def test_a_plan_comes_from_a_dry_run_of_the_whole_spec_which_is_deleted(as
     assert objects.bodies == {}
 
 
+@pytest.mark.parametrize(("accept", "risks"), [([], ["OffsetLooksLikeTime"]), (["OffsetLooksLikeTime"], [])])
+async def test_a_refused_plan_comes_with_its_refusal_and_the_risks_that_are_not_accepted(ask, objects, accept, risks):
+    ready = {"type": "Ready", "status": "False", "reason": "Refused", "message": "there are reasons"}
+    plan = PLAN | {"warnings": ["a risk"], "warningCodes": ["OffsetLooksLikeTime"]}
+    objects.status = {
+        "phase": "Refused",
+        "plan": plan,
+        "conditions": [ready | {"lastTransitionTime": PLAN["plannedAt"]}],
+    }
+
+    shown = json.loads((await ask("/api/plan", COPY | {"accept": accept}))[1])
+
+    assert (shown["planHash"], shown["refusal"]) == ("abc", "there are reasons")
+    assert shown["risks"] == risks
+
+
+async def test_a_replay_starts_with_the_accepted_risks_only_if_its_manifest_has_shown_them(ask, objects):
+    accepting = COPY | {"accept": ["OffsetLooksLikeTime"]}
+    without_risks = json.loads((await ask("/api/manifest", COPY))[1])
+    assert (await ask("/api/start", accepting | without_risks))[0] == 422
+
+    await start(ask, accepting)
+
+    assert [body["spec"]["accept"] for body in objects.created] == [["OffsetLooksLikeTime"]]
+
+
 async def test_a_plan_that_does_not_come_says_so_and_leaves_no_dry_run(ask, objects, monkeypatch):
     monkeypatch.setattr(replay_routes, "_PLAN_SECONDS", 0)
     assert (await ask("/api/plan", COPY))[:2] == (422, "the operator hasn't processed it yet")

@@ -125,8 +125,8 @@ def test_records_without_a_key_are_left_out_as_the_preview_warns(simulation, rea
 
 def test_a_number_that_is_a_date_is_repeated_as_a_time(simulation, reader):
     simulation.kafka.create_topic("found", 2, KEEP)
-    told = reader.run(f"{COPY} --from 20200101", exit_code=2)
-    reader.run(f"{COPY} {re.search(r'use (.*) if you mean the time', told)[1]}")
+    told = reader.run(f"{COPY} --from 20200101", exit_code=1)
+    reader.run(" ".join([COPY, *re.search(r"If you meant a time, set \S+ \((--from)\) to (\S+Z)", told).groups()]))
     assert finish(simulation, reader) == ORDERS
 
 

@@ -77,11 +77,10 @@ def test_a_replay_of_one_key_is_recognizable_in_the_audit_table_and_the_reports_
     assert {"label": "Key", "text": 'is "store-1"'} in report["entries"][0]["plan"]
 
 
-def test_an_empty_filter_in_a_script_is_accepted_and_the_plan_says_all_records(shop):
-    created = shop.command(*COPY, "--where", "")
+def test_the_plan_of_a_replay_without_a_filter_says_all_records(shop):
+    shop.command(*COPY)
     shop.wait(10)
 
-    assert (created.exit_code, "--where is empty" in created.stderr) == (0, True)
     assert "Records: all records in the range" in list_fact_lines(shop.command("replay", "plan", "shop/fix").stdout)
 
 

@@ -8,7 +8,7 @@ from harness.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
 from harness.simulation.subjects.replays.episodes import KEEP
 from harness.simulation.subjects.replays.workers import ReplayWorkers
 from sluice.api.objects import Key
-from sluice.cli.replay import dry_run_replacement
+from sluice.cli.replay import replacement
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from tests.unit.simulation.advice import Reader, count_values
@@ -102,7 +102,7 @@ def test_a_manifest_that_admission_rejects_leaves_the_dry_run(simulation, reader
 
 def change_before_deletion(monkeypatch, change):
     """Let somebody else act between the command's look at the dry run and its deletion."""
-    delete = dry_run_replacement._delete_dry_run
+    delete = replacement._delete_earlier
     changes = [change]
 
     async def delete_late(kube, found):
@@ -110,7 +110,7 @@ def change_before_deletion(monkeypatch, change):
             await changes.pop()(kube, found)
         return await delete(kube, found)
 
-    monkeypatch.setattr(dry_run_replacement, "_delete_dry_run", delete_late)
+    monkeypatch.setattr(replacement, "_delete_earlier", delete_late)
 
 
 def test_a_replay_that_takes_the_dry_runs_name_in_the_meantime_is_kept(simulation, reader, monkeypatch):
@@ -148,4 +148,4 @@ def test_a_user_who_may_not_delete_the_dry_run_is_advised_to_choose_another_name
 
 def test_a_dry_run_that_doesnt_disappear_ends_the_command(simulation, reader):
     simulation.apply(*KEY, SPEC | {"dryRun": True}, finalizers=["example.com/wait"])
-    assert "the dry run with this name still exists" in reader.run(COPY, exit_code=1)
+    assert "the earlier ReplayJob with this name still exists" in reader.run(COPY, exit_code=1)

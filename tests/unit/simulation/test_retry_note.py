@@ -10,7 +10,7 @@ from harness.simulation.subjects.replays.workers import ReplayWorkers
 from tests.unit.simulation.advice import Reader
 
 SPEC = {"clusterRef": CLUSTER_REF, "source": {"topic": "orders"}, "target": {"topic": "found"}}
-NOTE = "kubectl delete replayjob.sluice.dev again -n shop"
+NOTE = "repeat the command that created this ReplayJob"
 
 
 @pytest.fixture

@@ -41,8 +41,6 @@ class Operator:
     may_delete: bool = True
     has_read_returns: bool = False
     """Whether the group has also read all of a second topic."""
-    copied: bool = False
-    """Whether an earlier replay has copied the range."""
     sent_by: tuple[str, str | None] = ("last-week", None)
     """Name and runId of the Redrive that has sent dead letters before."""
     warnings: tuple[str, ...] = ()
@@ -81,10 +79,10 @@ class Operator:
         assert spec["dryRun"]
         if "rewind" not in spec:
             start = spec["source"]["range"]["from"]
-            offsets = max(0, self.end - start.get("offset", 0))
+            offsets = self.end
             ids = {"sourceTopicId": "s", "targetTopicId": "t"}
             plan = {"hash": "h", "plannedAt": "2026-11-24T00:00:00Z", "offsets": offsets, "partitions": [], **ids}
-            repeats = start != {"at": "Waiting"} if "redrive" in spec else self.copied
+            repeats = start != {"at": "Waiting"}
             if repeats and self.sent_by != (name, spec.get("runId")):
                 again = "copied 12 of these offsets to sales by then: this replay copies them again"
                 plan["warnings"] = [f"ReplayJob n/{self.sent_by[0]} {again}"]
@@ -122,7 +120,6 @@ def operator(monkeypatch: pytest.MonkeyPatch) -> Operator:
     monkeypatch.setattr(create, "open_kubernetes", kubernetes)
     monkeypatch.setattr(prompts, "_POLL_SECONDS", 0)
     monkeypatch.setattr(prompts, "_PLAN_SECONDS", 0)
-    monkeypatch.setattr(prompts, "_FIRST_LOOK_SECONDS", 0)
     return there
 
 
@@ -137,25 +134,21 @@ def typed(monkeypatch: pytest.MonkeyPatch, command: str, answer: str) -> Result:
     return CliRunner().invoke(app, command.split(), input=f"{answer}\n")
 
 
-@pytest.mark.parametrize("command", [COPY, f"{REWIND[: -len(' --to')]} --yes --to"])
-def test_a_number_is_an_offset_where_a_partition_has_it(operator: Operator, command: str) -> None:
+def test_a_rewinds_number_is_an_offset_where_a_partition_has_it(operator: Operator) -> None:
     operator.end = 30_000_000
-    assert run(f"{command} 20240201").exit_code == 0
+    assert run(f"{REWIND} 20240201 --yes").exit_code == 0
     (spec,) = operator.created
-    to = spec["rewind"]["to"] if "rewind" in spec else spec["source"]["range"]["from"]
-    assert to == {"offset": 20240201}
+    assert spec["rewind"]["to"] == {"offset": 20240201}
 
 
-@pytest.mark.parametrize("command", [COPY, REWIND])
 @pytest.mark.parametrize("number", ["20240201", "1706745600", "1706745600000"])
-def test_a_number_that_is_no_offset_may_be_a_time_and_a_script_has_to_say_which(
-    operator: Operator, command: str, number: str
+def test_a_rewinds_number_that_is_no_offset_may_be_a_time_and_a_script_has_to_say_which(
+    operator: Operator, number: str
 ) -> None:
-    result = run(f"{command} {number}")
-    flag = command.split()[-1]
+    result = run(f"{REWIND} {number}")
     assert result.exit_code == 2
     assert (
-        f"use {flag} 2024-02-01T00:00:00Z if you mean the time, or {flag} offset:{number} if you mean the offset"
+        f"use --to 2024-02-01T00:00:00Z if you mean the time, or --to offset:{number} if you mean the offset"
         in result.output
     )
     assert operator.objects == {}, "nothing is created, and the dry run is gone"
@@ -167,25 +160,25 @@ def test_a_number_that_is_no_offset_may_be_a_time_and_a_script_has_to_say_which(
 def test_who_types_is_asked_which_is_meant(
     operator: Operator, monkeypatch: pytest.MonkeyPatch, answer: str, expected: dict[str, Any]
 ) -> None:
-    assert typed(monkeypatch, f"{COPY} 1706745600000", answer).exit_code == 0
-    assert operator.created[0]["source"]["range"]["from"] == expected
+    assert typed(monkeypatch, f"{REWIND} 1706745600000 --yes", answer).exit_code == 0
+    assert operator.created[0]["rewind"]["to"] == expected
 
 
 def test_a_number_that_is_no_time_is_an_offset_without_a_look(operator: Operator) -> None:
     operator.present = False
-    assert run(f"{COPY} 4711").exit_code == 0
-    assert operator.created[0]["source"]["range"]["from"] == {"offset": 4711}
+    assert run(f"{REWIND} 4711 --only-back").exit_code == 0
+    assert operator.created[0]["rewind"]["to"] == {"offset": 4711}
 
 
 def test_without_an_operator_a_number_that_may_be_a_time_is_asked_about(operator: Operator) -> None:
     operator.present = False
-    assert run(f"{COPY} 20240201").exit_code == 2
+    assert run(f"{REWIND} 20240201").exit_code == 2
 
 
-def test_a_manifest_is_printed_without_a_cluster() -> None:
-    assert run(f"{COPY} 20240201 -o yaml").exit_code == 2
-    result = run(f"{COPY} offset:20240201 -o yaml")
-    assert yaml.safe_load(result.stdout)["spec"]["source"]["range"]["from"] == {"offset": 20240201}
+def test_a_rewinds_manifest_is_printed_without_a_cluster() -> None:
+    assert run(f"{REWIND} 20240201 -o yaml").exit_code == 2
+    result = run(f"{REWIND} offset:20240201 -o yaml")
+    assert yaml.safe_load(result.stdout)["spec"]["rewind"]["to"] == {"offset": 20240201}
 
 
 def test_a_rewind_that_skips_records_needs_a_yes(operator: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -299,30 +292,6 @@ def test_nobody_is_asked_if_no_dead_letter_can_be_sent_twice(
     assert len(operator.created) == 1 - code
 
 
-def test_who_types_is_asked_before_records_are_copied_a_second_time(
-    operator: Operator, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    operator.copied = True
-    result = typed(monkeypatch, f"{COPY} 6h", "n")
-    assert (result.exit_code, operator.objects) == (1, {})
-    assert "back: ReplayJob n/last-week copied 12 of these offsets" in result.stderr
-    assert typed(monkeypatch, f"{COPY} 6h", "y").exit_code == 0
-    assert len(operator.created) == 1
-
-
-@pytest.mark.parametrize(("copied", "flags"), [(False, ""), (True, "--yes"), (True, "--dry-run")])
-def test_a_copy_that_repeats_nothing_or_is_meant_to_asks_nothing(
-    operator: Operator, monkeypatch: pytest.MonkeyPatch, copied: bool, flags: str
-) -> None:
-    operator.copied = copied
-    assert typed(monkeypatch, f"{COPY} 6h {flags}", "n").exit_code == 0
-
-
-def test_a_script_copies_again_as_it_always_did(operator: Operator) -> None:
-    operator.copied = True
-    assert run(f"{COPY} 6h").exit_code == 0
-
-
 def test_the_question_of_a_rewind_names_the_flag_that_skips_nothing(
     operator: Operator, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -353,7 +322,6 @@ def test_a_copy_can_choose_partitions_by_key() -> None:
 @pytest.mark.parametrize(
     ("command", "in_scripts"),
     [
-        (f"{COPY} 6h", False),
         (f"{REWIND} Earliest", False),
         (f"{REWIND} 9h --only-back", False),
         (f"{REWIND} 100", True),
@@ -361,7 +329,7 @@ def test_a_copy_can_choose_partitions_by_key() -> None:
         (REDRIVE, True),
     ],
 )
-def test_each_mode_prints_the_warnings_of_its_plan_once(
+def test_a_rewind_or_a_redrive_prints_the_warnings_of_its_plan_once(
     operator: Operator, monkeypatch: pytest.MonkeyPatch, command: str, in_scripts: bool
 ) -> None:
     operator.warnings = ("something is left out",)
@@ -381,16 +349,14 @@ def test_a_script_is_warned_of_a_missing_topic_and_gets_its_replay(operator: Ope
     assert result.stderr == f"warning: back can't start yet: {NO_TOPIC[2]}\n"
 
 
-@pytest.mark.parametrize(("answer", "created"), [("y", 1), ("n", 0)])
-def test_a_terminal_is_asked_at_once_if_a_topic_is_missing(
-    monkeypatch: pytest.MonkeyPatch, operator: Operator, answer: str, created: int
+def test_a_missing_topic_ends_the_wait_for_the_plan_and_nobody_is_asked(
+    monkeypatch: pytest.MonkeyPatch, operator: Operator
 ) -> None:
     operator.obstacle = NO_TOPIC
     monkeypatch.setattr(prompts, "_PLAN_SECONDS", 20)
     monkeypatch.setattr(prompts.asyncio, "sleep", lambda _: pytest.fail("it waits for a plan"))
-    result = typed(monkeypatch, f"{COPY} Earliest", answer)
-    assert result.stderr.startswith(f"warning: {NO_TOPIC[2]}\nCreate the replay anyway")
-    assert (result.exit_code, len(operator.objects)) == (1 - created, created)
+    result = typed(monkeypatch, f"{COPY} Earliest", "n")
+    assert (result.exit_code, len(operator.objects)) == (0, 1)
 
 
 @pytest.mark.parametrize(
@@ -406,22 +372,19 @@ def test_a_replay_that_ends_at_once_without_success_fails_the_command(
     assert result.stderr.startswith(f"back was created, but {outcome}: there is a reason\n")
 
 
-def test_the_command_waits_longer_for_a_refusal_that_its_dry_run_has_announced(
+def test_a_script_waits_for_a_refusal_that_follows_a_first_condition(
     monkeypatch: pytest.MonkeyPatch, operator: Operator
 ) -> None:
-    operator.obstacle = ("Refused", "Refused", "topic copy is compacted")
     read = operator.get
-    late_answers = [None, None]
+    obstacles = [("Refused", "Refused", "topic copy is compacted"), ("Pending", "Progressing", "a Topic may change")]
 
-    async def get_late(version: str, kind: str, namespace: str, name: str) -> dict[str, Any]:
-        if name == "back" and late_answers:
-            late_answers.pop()
-            return operator.objects[name]
+    async def get_next(version: str, kind: str, namespace: str, name: str) -> dict[str, Any]:
+        operator.obstacle = obstacles.pop()
         return await read(version, kind, namespace, name)
 
-    monkeypatch.setattr(operator, "get", get_late)
+    monkeypatch.setattr(operator, "get", get_next)
     monkeypatch.setattr(prompts, "_PLAN_SECONDS", 20)
-    assert typed(monkeypatch, f"{COPY} Earliest", "").exit_code == 1
+    assert run(f"{COPY} Earliest").exit_code == 1
 
 
 def test_a_refused_dry_run_fails_the_command_even_if_the_operator_then_falls_silent(
@@ -475,21 +438,3 @@ def test_each_flag_that_a_warning_names_exists() -> None:
     parameters = [*groups["replay"].commands["create"].params, *groups["group"].commands["dismiss"].params]
     flags = {flag for parameter in parameters for flag in (*parameter.opts, *parameter.secondary_opts)}
     assert set(FLAG_OF_SETTING.values()) <= flags
-
-
-@pytest.mark.parametrize("flags", ["--where=", "--key-regex=", "--key-share=", "--where= --on-error Exclude"])
-def test_an_empty_selection_is_ignored_with_a_warning(operator: Operator, flags: str) -> None:
-    warning = f"warning: {flags.partition('=')[0]} is empty, so it is ignored and doesn't filter any records\n"
-    created, printed = run(f"{COPY} Earliest {flags}"), run(f"{COPY} Earliest {flags} -o yaml")
-    assert [(result.exit_code, result.stderr) for result in (created, printed)] == [(0, warning)] * 2
-    assert operator.created == [yaml.safe_load(printed.stdout)["spec"]]
-    assert "select" not in operator.created[0]
-
-
-@pytest.mark.parametrize(("flag", "answer", "created"), [("", "y", 1), ("", "n", 0), ("--yes", "n", 1)])
-def test_a_terminal_is_asked_before_an_empty_selection_is_ignored(
-    monkeypatch: pytest.MonkeyPatch, operator: Operator, flag: str, answer: str, created: int
-) -> None:
-    result = typed(monkeypatch, f"{COPY} Earliest --where= --key-regex= --key a {flag}", answer)
-    assert result.exit_code == 1 - created
-    assert [spec["select"] for spec in operator.created] == [{"key": {"exact": ["a"]}}] * created

@@ -39,6 +39,15 @@ def test_an_accepted_risk_remains_in_the_plan_as_a_warning():
     assert "OffsetLooksLikeTime" in planned.plan.warning_codes
 
 
+@pytest.mark.parametrize("bound", ["from", "to"])
+def test_an_offset_that_one_partition_has_reached_is_not_taken_for_a_time(bound):
+    long_partition = replace(KEPT, stable=30_000_000, latest=30_000_000)
+
+    planned = judge(spec({bound: {"offset": 20130201}}), make_input(KEPT, long_partition))
+
+    assert planned.refusal is None
+
+
 def test_a_refusal_lists_problems_and_risks_together():
     observed = replace(make_input(KEPT, KEPT, target_partitions=1), target_writers=("producer 7",))
 
