@@ -141,6 +141,30 @@ class OtherTool(Subject):
         self.reset(death)
         self._expect_broken(key)
 
+    @action(1, is_epilogue=True, config=CONFIGS, death=_DEATHS)
+    def hold_strimzis_topic(self, config, death):
+        """The tool is Strimzi. The user reads the hold's condition, and acts before Strimzi's next pass."""
+        simulation = self.simulation
+        self.take_over(config)
+        simulation.kubernetes.serve("kafka.strimzi.io/v1", "KafkaTopic")
+        metadata = {"namespace": CLUSTER.namespace, "name": INVOICES}
+        status = {"topicId": simulation.kafka.topics[INVOICES].id}
+        simulation.kubernetes.put({"kind": "KafkaTopic", "metadata": metadata, "spec": {}, "status": status})
+        key = Key("RetentionHold", CLUSTER.namespace, "beside-strimzi")
+        simulation.apply(*key, {"clusterRef": CLUSTER_REF, "topics": [INVOICES], "reason": "an audit"})
+        simulation.operator.writes_left = death
+        simulation.wait(35)
+        simulation.operator.writes_left = None
+        simulation.wait(5)
+        if (ready := simulation.get_condition(key)).get("reason") != "ManagedByStrimzi":
+            simulation.violate("a hold that Strimzi is about to undo isn't ready", ready)
+        self._expect_held()
+
+        unmanaged = {"metadata": {"annotations": {"strimzi.io/managed": "false"}}}
+        simulation.kubernetes.merge("KafkaTopic", CLUSTER.namespace, INVOICES, unmanaged)
+        simulation.wait(35)
+        simulation.expect_ready(key)
+
     # Deletion windows
 
     @action(2, is_epilogue=True, config=CONFIGS, after=(5, 100), death=_DEATHS)

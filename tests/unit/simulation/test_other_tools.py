@@ -16,6 +16,11 @@ def test_a_hold_that_a_backup_brings_back_is_broken_only_by_the_other_tool():
         simulation.other_tool.undo_hold_from_backup(config="an hour", statuses=True, death=None)
 
 
+def test_a_hold_is_not_ready_while_strimzi_manages_its_topic():
+    with story("retention", 1) as simulation:
+        simulation.other_tool.hold_strimzis_topic(config="an hour", death=2)
+
+
 def test_a_restore_from_a_window_that_another_tool_has_undone_says_that_records_may_be_lost():
     with story("retention", 1) as simulation:
         simulation.other_tool.undo_window(config="an hour", after=5, death=1)

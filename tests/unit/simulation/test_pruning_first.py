@@ -40,8 +40,13 @@ def test_a_successor_within_30_seconds_keeps_records_offsets_and_password(extern
 
 
 @pytest.mark.parametrize(("clock", "is_killed"), [(0, False), (90, False), (-90, True)])
-def test_without_a_successor_the_deletion_takes_effect_whatever_the_clocks_show(external, clock, is_killed):
+def test_a_late_successor_gets_records_and_offsets_but_no_password_whatever_the_clocks_show(external, clock, is_killed):
     external.argo.rename_too_late(clock=clock, is_killed=is_killed)
+
+
+@pytest.mark.parametrize(("hours", "is_consuming", "deaths"), [(0, True, (None, None)), (23, False, (3, 6))])
+def test_a_move_to_another_application_keeps_records_and_offsets(external, hours, is_consuming, deaths):
+    external.argo.move_to_another_application(hours=hours, is_consuming=is_consuming, deaths=deaths)
 
 
 def test_a_successor_that_came_too_late_gets_no_credentials_from_an_operator_that_was_away(external):

@@ -7,7 +7,7 @@ Each act has names of its own, and runs to its end. The checks read Kafka and th
 ``users.py``    Users with each kind of credentials, rotations, revocations, strangers and open listeners
 ``groups.py``   ConsumerGroups with their offsets, and backpressure while the group or the User is renamed
 ``topics.py``   Topics with ``untilConsumedBy``, which are also pruned and reverted, and RetentionHolds
-``pruning.py``  Argo CD, which prunes first: successors in time and too late, and Applications that are deleted
+``pruning.py``  Argo CD, which prunes first: early and late successors, moves, and deleted Applications
 ==============  ============================================================================================
 """
 

@@ -16,9 +16,14 @@ from sluice.api.objects import Key
 
 CLOCK_OFFSETS = (0, 0, -90, 90)
 """Seconds by which the API server's clock is ahead of the operator's."""
+_TWO_DEATHS = tuple((writes, 9 - writes) for writes in range(1, 9))
+"""The numbers of writes after which the operator dies: when objects are pruned, and when they return."""
 _LOGIN = Key("Secret", CLUSTER.namespace, "sluice-login")
 _LOSES_NOTHING = "a rename in one commit loses nothing if the successor arrives within 30 seconds"
 _TAKES_EFFECT = "a deletion without a successor takes effect soon after 30 seconds"
+_KEEPS_A_DAY = "an object that returns within a day has its records and offsets"
+_ENDS_AFTER_A_DAY = "the topic and the group of a pruned object are deleted after a day"
+_HOUR = 3600
 _DOES_NOT_WAIT = "a revocation doesn't wait for a successor"
 _KEEPS_POLICY = "a rename lets no replay start without its approvals"
 _ENDS_OR_NAMES = "a deleted Application's Users lose their access, or Sluice reports the logins that remain"
@@ -73,12 +78,51 @@ class PruningTool(Subject):
             if is_killed:
                 simulation.start_operator()
             simulation.wait(36 if is_killed else 33)
-            tool.require(not self._list_kept(old), _TAKES_EFFECT, old.user, self._list_kept(old))
+            tool.require(not any(map(simulation.get, old.keys)), _TAKES_EFFECT, old.user)
             successors = [self._apply_successor(key) for key in old.keys]
             tool.settle()
         tool.require(not simulation.users.works(old.credentials), _TAKES_EFFECT, old.user)
+        tool.require(self._list_kept(old) == ["records", "offset"], _KEEPS_A_DAY, old.topic, self._list_kept(old))
         simulation.expect_ready(*successors)
         self._clean_up(*successors, bystander)
+
+    @action(2, is_epilogue=True, hours=(0, 23), is_consuming=(False, True), deaths=((None, None), *_TWO_DEATHS))
+    def move_to_another_application(self, hours, is_consuming, deaths):
+        """The new Application syncs so many ``hours`` after the old one. The moved objects are then pruned for good."""
+        simulation = self.simulation
+        tool = simulation.tool
+        old = self._create()
+        if is_consuming:
+            simulation.kafka.join(old.group.name, old.topic.name)
+        self._prune_and_wait(old, deaths[0])
+        simulation.skip(hours * _HOUR)
+        for key in old.keys:
+            self._apply(key, simulation.manifests[key]["spec"])
+        tool.settle(deaths[1])
+        simulation.skip(2 * _HOUR)
+        tool.settle()
+        tool.require(self._list_kept(old) == ["records", "offset"], _KEEPS_A_DAY, old.topic, self._list_kept(old))
+        simulation.expect_ready(*old.keys)
+        # Sluice denies writes during a deletion window.
+        denials = [acl for acl in simulation.kafka.acls if acl.name == old.topic.name and acl.permission == "Deny"]
+        tool.require(not denials, "producers can write to a topic that has returned", old.topic, denials)
+
+        if is_consuming:
+            simulation.kafka.leave(old.group.name)
+        self._prune_and_wait(old, None)
+        simulation.operator.kill()
+        simulation.skip(25 * _HOUR)
+        tool.settle(deaths[0])
+        remaining = old.topic.name in simulation.kafka.topics, old.group.name in simulation.kafka.groups
+        tool.require(not any(remaining), _ENDS_AFTER_A_DAY, old.topic, remaining)
+
+    def _prune_and_wait(self, application, death):
+        simulation = self.simulation
+        self._prune(*application.keys)
+        simulation.wait(31)
+        simulation.tool.settle(death)
+        simulation.wait(20)  # a new operator starts the grace period again
+        simulation.tool.require(not any(map(simulation.get, application.keys)), _TAKES_EFFECT, application.topic)
 
     @action(1.5, always=True, how=("before the commit", "annotation", "command"))
     def revoke_while_pruned(self, how):
@@ -116,12 +160,13 @@ class PruningTool(Subject):
         simulation.wait(after)
         simulation.apply(*hold, {"clusterRef": CLUSTER_REF, "topics": [old.topic.name], "reason": "a case"})
         simulation.wait(60)
-        tool.require(self._list_kept(old) == ["records"], "a held topic isn't deleted", old.topic, self._list_kept(old))
+        tool.require("records" in self._list_kept(old), "a held topic isn't deleted", old.topic, self._list_kept(old))
 
         simulation.annotate(hold, {"sluice.dev/release": "closed"})
         tool.settle()
         simulation.wait(20)
-        tool.require(not self._list_kept(old), _TAKES_EFFECT, old.topic)
+        tool.require(simulation.get(old.topic) is None, _TAKES_EFFECT, old.topic)
+        tool.require("records" in self._list_kept(old), _KEEPS_A_DAY, old.topic)
         tool.remove(hold)
 
     @action(1, always=True, policy=("Retain", "Retain", "Delete"), gap=(3, 29))
