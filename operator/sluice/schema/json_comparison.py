@@ -52,6 +52,7 @@ _NEW_PROPERTY: Final = (
     "the property is optional, and the producer's schema allows it without declaring it; a record is rejected only "
     "if it already has this property with content that doesn't match"
 )
+_REJECTS: Final = "the consumer's schema rejects it"
 _NO_PROOF: Final = "Sluice found no value that the consumer's schema rejects, but can't rule one out"
 
 
@@ -136,7 +137,10 @@ def _require_affordable(formulas: Formulas, schemas: Iterable[Formula], value: A
 
 def _describe_break(reader: JsonSchema, value: Any) -> Iterator[SchemaDifference]:
     example = json.dumps(value, ensure_ascii=False)
-    for error in reader.validator.iter_errors(value):
+    errors = reader.list_errors(value, len(example))
+    if not errors:
+        yield SchemaDifference(verdict=ChangeVerdict.BREAKING, field=_TOP, reason=_REJECTS, example=example)
+    for error in errors:
         path: list[Any] = list(error.instance_path)
         if error.kind.name == "required":
             path.append(error.kind.as_dict()["property"])
@@ -145,6 +149,6 @@ def _describe_break(reader: JsonSchema, value: Any) -> Iterator[SchemaDifference
         yield SchemaDifference(
             verdict=ChangeVerdict.BREAKING,
             field=field,
-            reason=f"the consumer's schema rejects it: {message}",
+            reason=f"{_REJECTS}: {message}",
             example=example,
         )

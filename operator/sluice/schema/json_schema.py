@@ -1,7 +1,7 @@
 """Compile a JSON Schema with its imports, and validate, read and convert values.
 
-The library ``jsonschema_rs`` validates. Sluice's own code compares two schemas (`json_comparison` has the overview),
-and finds the types and units of fields (`json_value_types`, `json_schema_lookup`).
+The library ``jsonschema_rs`` validates. Sluice's own code limits the search for errors (`json_errors`), compares two
+schemas (`json_comparison`), and finds the types and units of fields (`json_value_types`, `json_schema_lookup`).
 """
 
 import json
@@ -10,11 +10,12 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from decimal import Decimal
-from functools import cached_property, lru_cache, reduce
+from functools import cached_property, lru_cache, partial, reduce
 from operator import getitem
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urldefrag, urljoin
 
+from sluice.schema import json_errors
 from sluice.schema.child_process import LIMITS, run_child
 from sluice.schema.format_interface import (
     NOT_JSON,
@@ -45,7 +46,8 @@ from sluice.schema.json_schema import JsonSchema, SchemaText
 set_limits()
 try:
     definition, imports = json.load(sys.stdin.buffer)
-    JsonSchema(SchemaText(format="JSONSchema", definition=definition, imports=imports), is_trial=True).validate(b"null")
+    schema = JsonSchema(SchemaText(format="JSONSchema", definition=definition, imports=imports), is_trial=True)
+    list(schema.validator.iter_errors(None))  # follows every path, as the check of a valid value can
 except (ValueError, MemoryError) as error:
     sys.exit(isinstance(error, MemoryError))
 """
@@ -83,30 +85,50 @@ class JsonSchema:
         self._draft: int | None = None
         try:
             try:
-                self.validator = self._compile()
+                self.validator = self._compile(self._document, self._find_import)
             except jsonschema_rs.ValidationError as error:
                 if error.instance_path[-1:] != ["items"] or "$schema" in self._document:
                     raise
                 # Confluent's registry assumes draft 7 for a schema without $schema, and there `items` can be a list.
                 self._draft = jsonschema_rs.Draft7
-                self.validator = self._compile()
+                self.validator = self._compile(self._document, self._find_import)
         except jsonschema_rs.ValidationError as error:
             # The error doesn't include its file, so look for the document that has the faulty part at that path.
             files = {"": self._document} | {f"the import {name}: ": file for name, file in self._imports.items()}
             file = next((name for name, document in files.items() if _has_fault(document, error)), "")
             raise ValueError(file + _explain_schema_error(error)) from None
 
-    def _compile(self) -> Validator:
+    def _compile(self, document: Any, retriever: Callable[[str], Any], **options: Any) -> Validator:
         import jsonschema_rs as library
 
         build = library.validator_for if self._draft is None else library.Draft7Validator
         return build(
-            self._document,
+            document,
             validate_formats=self.text.checks_formats,
-            retriever=self._find_import,
+            retriever=retriever,
             base_uri=_BASE,
             pattern_options=library.RegexOptions(),  # linear time
+            **options,
         )
+
+    @cached_property
+    def _error_finder(self) -> Validator | None:
+        """The validator that `json_errors` uses. None if the rewritten schema exceeds the library's depth limit."""
+        is_old = json_errors.has_old_draft(self._document, otherwise=self._draft is not None)
+        rewrite = partial(json_errors.rewrite_schema, is_old=is_old)
+        document = rewrite(self._document)
+        if document == self._document and not self._imports:
+            return self.validator
+        try:
+            return self._compile(document, lambda at: rewrite(self._find_import(at)), keywords=json_errors.KEYWORDS)
+        except ValueError:
+            return None
+
+    def list_errors(self, value: Any, size: int, *, only_first: bool = False) -> list[ValidationError]:
+        """The errors of a parsed value of ``size`` bytes. The list is empty if they are too expensive to find."""
+        if self._error_finder is None:
+            return []
+        return json_errors.find_errors(self._error_finder, value, size, only_first=only_first)
 
     def _add_base(self, base: str) -> None:
         for name in self._imports:
@@ -149,6 +171,13 @@ class JsonSchema:
             return False
         return True
 
+    def accepts(self, payload: bytes) -> bool:
+        """Whether a payload is valid, without the cost of finding out why it isn't."""
+        try:
+            return self.validator.is_valid(self._loads(payload))
+        except ValueError:
+            return False
+
     def validate(self, payload: bytes) -> Violation | None:
         """The violation of a payload that was written with this schema, or None."""
         try:
@@ -158,12 +187,16 @@ class JsonSchema:
         try:
             if self.validator.is_valid(value):
                 return None
-            first = next(iter(self.validator.iter_errors(value)))
+            errors = self.list_errors(value, len(payload), only_first=True)
         except ValueError as error:  # nested too deeply
             return (f"it can't be validated: {error}",) * 2
+        if not errors:
+            return ("it doesn't match the schema",) * 2
+        first = errors[0]
         where = _pointer(first.instance_path)
+        keyword = json_errors.restore_location(_pointer(first.schema_path))
         return (
-            f"it doesn't match the schema at {_pointer(first.schema_path) or 'the top level'}",
+            f"it doesn't match the schema at {keyword or 'the top level'}",
             f"at {where}: {first.message}" if where else first.message,
         )
 
@@ -204,7 +237,7 @@ class JsonSchema:
 
         def convert(payload: bytes) -> bytes:
             rescaled = self._write(writer.read_exactly(payload))
-            return rescaled if self.validate(rescaled) is None else self._require_valid(self._add_defaults(rescaled))
+            return rescaled if self.accepts(rescaled) else self._require_valid(self._add_defaults(rescaled))
 
         return convert
 
@@ -218,7 +251,7 @@ class JsonSchema:
         """A function that keeps a valid payload, and adds the defaults of required properties that are missing."""
 
         def convert(payload: bytes) -> bytes:
-            if self.validate(payload) is None:
+            if self.accepts(payload):
                 return payload
             if violation := writer.validate(payload):  # defaults must not hide a faulty record
                 raise (MisfitError if self._is_json(payload) else NotJsonError)(violation[0])
@@ -231,7 +264,7 @@ class JsonSchema:
         import orjson
 
         value = _parse_with(payload, orjson.Fragment)  # numbers keep their digits
-        for error in self.validator.iter_errors(self._loads(payload)):
+        for error in self.list_errors(self._loads(payload), len(payload)):
             if error.kind.name == "required":
                 name, parent = error.kind.as_dict()["property"], value
                 for step in error.instance_path:
@@ -252,7 +285,9 @@ class JsonSchema:
         from jsonschema_rs import ReferencingError
 
         place = error.absolute_keyword_location or "#" + quote(_pointer(error.schema_path))
-        reference = place.removesuffix("/required") + quote(_pointer(["properties", name]))
+        reference = json_errors.restore_location(place).removesuffix("/required") + quote(
+            _pointer(["properties", name])
+        )
         found = self.root
         with suppress(ReferencingError):
             for _ in range(10):
