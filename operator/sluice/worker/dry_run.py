@@ -6,13 +6,13 @@ It reads a `DryRunInput` as JSON, and writes a `DryRunResult`.
 
 import base64
 import contextlib
+import errno
 import json
 import os
 import sys
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from datetime import UTC, datetime
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from sluice.kafka.record_errors import RefusedError, ReplayError
@@ -20,6 +20,7 @@ from sluice.kafka.records.batch import RecordBatch, split_batches
 from sluice.plan.offset_ranges import OffsetRanges
 from sluice.plan.replay.planning.estimate import MOST_SAMPLES, SampledBatch
 from sluice.plan.replay.position.offset_metadata import invalid_sample
+from sluice.schema.child_process import MOST_MEMORY, limit_own_process
 from sluice.worker.migration_samples import MigrationSample, choose_samples, sample_migration
 from sluice.worker.selection.record_rules import RecordRules, RedriveRules
 
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
     from sluice.kafka.records.codec import Mask
     from sluice.kafka.records.columns import RecordColumns
 
+OUT_OF_MEMORY: Final = 3
+"""The exit code of a process that has reached its memory limit."""
 _ANY: Final = 2**62
 _SAMPLES_EACH: Final = 2
 """Sample records taken from one batch; few, so that samples come from all over the range."""
@@ -232,11 +235,17 @@ def _date(time_ms: int) -> str | None:
 
 def main() -> None:
     """Run the dry run from standard input, and write its result to standard output."""
-    with contextlib.suppress(OSError):  # if memory runs out, this process is to go, and not the operator
-        Path("/proc/self/oom_score_adj").write_text("1000")
+    limit_own_process(DATA=MOST_MEMORY)
     # numpy's linear algebra, which nothing here uses, would start a thread for each core.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    sys.stdout.write(run_trial(DryRunInput.from_json(sys.stdin.read())).to_json())
+    try:
+        sys.stdout.write(run_trial(DryRunInput.from_json(sys.stdin.read())).to_json())
+    except MemoryError:
+        sys.exit(OUT_OF_MEMORY)
+    except OSError as error:  # of a buffer that is mapped
+        if error.errno != errno.ENOMEM:
+            raise
+        sys.exit(OUT_OF_MEMORY)
 
 
 if __name__ == "__main__":

@@ -230,7 +230,7 @@ def doubling(word: str) -> dict[str, Any]:
     ],
 )
 def test_a_schema_that_is_too_costly_to_compile_is_refused(monkeypatch: pytest.MonkeyPatch, definition: Any) -> None:
-    less = child_process._PREAMBLE.replace('"CPU", 5', '"CPU", 1').replace(str(256 << 20), str(64 << 20))
+    less = child_process._PREAMBLE.replace("CPU=5", "CPU=1").replace(str(256 << 20), str(64 << 20))
     monkeypatch.setattr(child_process, "_PREAMBLE", less)
     with pytest.raises(ValueError, match="compiling it takes more than 5 seconds and 256 MiB"):
         compiled(definition)

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import signal
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
@@ -32,8 +33,9 @@ from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.redrive import follows_pointers
 from sluice.plan.times import round_to_ms, round_to_ms_or_none
 from sluice.plan.warnings.warning_codes import ReplayWarning
+from sluice.schema.child_process import CHILD_SLOT, MOST_MEMORY
 from sluice.schema.schema import Schemas
-from sluice.worker.dry_run import DryRunBatch, DryRunInput, DryRunResult
+from sluice.worker.dry_run import OUT_OF_MEMORY, DryRunBatch, DryRunInput, DryRunResult
 from sluice.worker.migration_samples import MigrationSample
 from sluice.worker.selection.record_rules import RecordRules, RedriveRules
 
@@ -47,6 +49,7 @@ _MOST_BYTES: Final = 16 * 1024 * 1024
 """Limit on all sampled batches together: a topic may accept batches of any size."""
 _SECONDS: Final = 60.0
 """Timeout of the process that applies the replay's rules to the samples."""
+_SLOT_POLL_SECONDS: Final = 0.1
 
 
 def explain_no_estimate(job: ReplayJob, *, withheld: bool, approvals: int) -> ReplayWarning | None:
@@ -108,6 +111,9 @@ async def estimate_dry_run(
     except TimeoutError:  # the plan is there all the same
         logger.warning("%s: the trial run for its estimate took more than %g s", job.key, _SECONDS)
         return None, missing_estimate.warn_of_slow_trial(_SECONDS)
+    except MemoryError:
+        logger.warning("%s: the trial run for its estimate reached its memory limit", job.key)
+        return None, missing_estimate.warn_of_large_trial(MOST_MEMORY >> 20)
     except (RuntimeError, OSError) as error:  # the error may reveal records, so only the log gets it
         logger.error("%s: the trial run for its estimate failed: %s", job.key, error)
         return None, missing_estimate.warn_of_failed_trial()
@@ -217,12 +223,23 @@ def _limit_bytes(specimens: Sequence[DryRunBatch]) -> tuple[DryRunBatch, ...]:
 
 
 async def _run_trial_process(trial: DryRunInput) -> DryRunResult:
-    """Apply the replay's rules to the sampled batches in a subprocess.
+    """Apply the replay's rules to the sampled batches in a subprocess, as soon as no other child process is running.
 
     Raises:
-        RuntimeError: the process failed.
+        MemoryError: the process reached its memory limit.
+        RuntimeError: it failed.
         TimeoutError: it took too long.
     """
+    # Polling lets the threads that compile schemas go first, and leaves nothing behind if this task is cancelled.
+    while not CHILD_SLOT.acquire(blocking=False):  # noqa: ASYNC110
+        await asyncio.sleep(_SLOT_POLL_SECONDS)
+    try:
+        return await _run_trial_now(trial)
+    finally:
+        CHILD_SLOT.release()
+
+
+async def _run_trial_now(trial: DryRunInput) -> DryRunResult:
     pipe = asyncio.subprocess.PIPE
     command = (sys.executable, "-m", "sluice.worker.dry_run")
     process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, stderr=pipe)
@@ -234,6 +251,8 @@ async def _run_trial_process(trial: DryRunInput) -> DryRunResult:
             with contextlib.suppress(ProcessLookupError):
                 process.kill()
             await process.wait()
+    if process.returncode in (OUT_OF_MEMORY, -signal.SIGABRT):  # native libraries abort if they get no memory
+        raise MemoryError
     if process.returncode:
         error_lines = errors.decode(errors="replace").strip().splitlines()
         raise RuntimeError(

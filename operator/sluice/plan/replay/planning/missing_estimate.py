@@ -65,6 +65,16 @@ def warn_of_slow_trial(seconds: float) -> str:
 
 
 @warning_sentence(WarningCode.NO_ESTIMATE)
+def warn_of_large_trial(mebibytes: int) -> str:
+    """The trial run reached its memory limit."""
+    return (
+        f"there is no estimate, because the trial run on a sample of the records needed more than {mebibytes} MiB of "
+        "memory. The records are very large when they are decompressed, parsed or converted, so this replay's workers "
+        "may need a higher memory limit too"
+    )
+
+
+@warning_sentence(WarningCode.NO_ESTIMATE)
 def warn_of_failed_trial() -> str:
     """The trial run failed. Its error may reveal records, so only the log has it."""
     return (

@@ -1,5 +1,6 @@
 """A dry run without an estimate says why it has none, and what to do."""
 
+import asyncio
 import sys
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,8 @@ import pytest
 from harness.simulated_engine.world import World
 from sluice.engine.replay.planning import estimate
 from sluice.plan.warnings.warning_codes import WarningCode
+from sluice.schema.child_process import CHILD_SLOT
+from sluice.worker.dry_run import DryRunInput
 from tests.support.plan_warnings import texts_of
 from tests.unit.engine.replay.replays import make_replay_world
 
@@ -57,6 +60,43 @@ async def test_that_judging_records_failed_and_nothing_of_what_is_in_them(
     found = await warning(world)
     assert "the trial run on a sample of the records failed. See the operator's log" in found
     assert "alice" not in found
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has the limit")
+@pytest.mark.parametrize("allocation", ["bytes(300 << 20)", "mmap.mmap(-1, 300 << 20, mmap.MAP_PRIVATE)", "os.abort()"])
+async def test_that_judging_records_reached_the_memory_limit(
+    world: World, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, allocation: str
+) -> None:
+    script = f"import mmap, os; from sluice.worker import dry_run; dry_run.run_trial = lambda _: {allocation}"
+    judged_by(monkeypatch, tmp_path, f"{script}; dry_run.main()")
+    world.job.apply(dryRun=True)
+
+    await world.job.reconcile(2)
+
+    (found,) = texts_of(world.job.status, WarningCode.NO_ESTIMATE)
+    assert "needed more than 256 MiB of memory" in found
+    assert world.job.phase == "Planned"
+    assert not CHILD_SLOT.locked()
+
+
+async def test_trials_wait_for_a_compiler_and_for_each_other(monkeypatch: pytest.MonkeyPatch) -> None:
+    steps = []
+
+    async def run(_: DryRunInput) -> None:
+        steps.append("start")
+        await asyncio.sleep(0)
+        steps.append("end")
+
+    monkeypatch.setattr(estimate, "_run_trial_now", run)
+    monkeypatch.setattr(estimate, "_SLOT_POLL_SECONDS", 0)
+
+    with CHILD_SLOT:
+        trials = asyncio.gather(*(estimate._run_trial_process(DryRunInput({}, ())) for _ in range(2)))
+        await asyncio.sleep(0)
+        steps.append("compiled")
+    await trials
+
+    assert steps == ["compiled", "start", "end", "start", "end"]
 
 
 async def test_that_no_process_can_be_started(world: World, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
