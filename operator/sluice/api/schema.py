@@ -222,8 +222,7 @@ class TopicSchema(Model):
         default=None,
         description="Changes of `definition` that are allowed. `Backward`: the new version can read old records. "
         "`Forward`: earlier versions can read new records. `Full`: both. `None`: any change. Default: "
-        "`Backward` with `versions` or `registry`; without these, a breaking change only causes a warning. "
-        "With `registry: Register`, Sluice sets the subject's level if this field is set.",
+        "`Backward`. With `registry: Register`, Sluice sets the subject's level if this field is set.",
     )
     against: Against | None = Field(
         default=None,

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 _SHOWN: Final = 3
 """Differences that a message names."""
 _LONGEST_EXAMPLE: Final = 200
+_LONGEST_STORED: Final = 600_000
+"""Characters of a schema that the status repeats. Kubernetes can't store a longer one twice in a Topic."""
 _ACCEPTING: Final = (Reason.SCHEMA_ACCEPTED, Reason.SCHEMA_UNVERSIONED)
 
 
@@ -103,7 +105,7 @@ def name_version(version: SchemaVersion | VersionStatus) -> str:
 
 def is_enforced(spec: TopicSchema) -> bool:
     """Whether changes of this schema can be refused. Others only get warnings."""
-    return spec.versioned or spec.compatibility not in (None, Compatibility.NONE)
+    return spec.versioned or spec.compatibility is not Compatibility.NONE
 
 
 def check_schema_change(
@@ -159,7 +161,7 @@ def _check_definition(new: TopicSchema, accepted: SchemaStatus, previous: Schema
 def _add_risk_of_misreading(verdict: SchemaVerdict, new: TopicSchema) -> None:
     """Add a warning about old records without a schema id, or a refusal that ``allowUnproven`` can lift."""
     risk = "records of the previous definition will be decoded with the new one, and may be misread"
-    if not is_enforced(new) or new.framing is Framing.CONFLUENT:
+    if not is_enforced(new):
         verdict.warnings.append(risk)
         return
     confirmation = hash_text(make_text(new))
@@ -167,7 +169,9 @@ def _add_risk_of_misreading(verdict: SchemaVerdict, new: TopicSchema) -> None:
         remedy = (
             f"If there are no such records, or you have checked the change, set schema.allowUnproven: {confirmation!r}"
         )
-        verdict.refusals.append(Problem(Reason.SCHEMA_UNPROVEN, f"without a schema id, {risk}. {remedy}"))
+        if new.framing is Framing.CONFLUENT:
+            remedy = f"Set schema.registry, or set schemaId and list the previous definition in versions. {remedy}"
+        verdict.refusals.append(Problem(Reason.SCHEMA_UNPROVEN, f"without a known schema id, {risk}. {remedy}"))
 
 
 def _turn_into_warnings(verdict: SchemaVerdict) -> SchemaVerdict:
@@ -230,7 +234,8 @@ def describe_declared(spec: TopicSchema) -> SchemaStatus:
         for version in list_declared_versions(spec)
     ]
     named = spec.versioned and spec.framing is Framing.CONFLUENT
-    source = None if named else SchemaSource(**spec.model_dump(include=set(SchemaSource.model_fields)))
+    fits = len(spec.definition or "") + sum(map(len, (spec.imports or {}).values())) <= _LONGEST_STORED
+    source = SchemaSource(**spec.model_dump(include=set(SchemaSource.model_fields))) if fits and not named else None
     return SchemaStatus(**dict(versions[-1]), versions=versions, accepted=source)
 
 
@@ -457,12 +462,9 @@ def warn_of_misreading(spec: TopicSchema) -> str | None:
     """The warning for an Avro schema by which values of another version are decoded without an error."""
     if spec.format is not SchemaFormat.AVRO or spec.versioned or spec.schema_id is not None:
         return None
-    effect = "so Avro values of another version can be misread"
-    if spec.framing is Framing.CONFLUENT:
-        return f"spec.schema accepts any schema id, {effect}: set schema.registry, or schemaId and versions"
-    if spec.compatibility is not None:
+    if spec.framing is not Framing.CONFLUENT:
         return None
     return (
-        f"spec.schema ignores a schema id in the header __value_schema_id, {effect}: set framing: Confluent with "
-        "schema.registry or versions. If the records have no id, set schema.compatibility to silence this warning"
+        "spec.schema accepts any schema id, so Avro values of another version can be misread: set schema.registry, or "
+        "schemaId and versions"
     )

@@ -58,18 +58,17 @@ def register(registry, subject, definition, *references):
     )
 
 
-async def test_topics_without_the_new_fields_cost_no_request_and_no_timer(world, registry):
+async def test_topics_without_a_registry_cost_no_request_and_no_timer(world, registry):
     keys = world.put("Topic", "plain", {}), put(world, definition=V1, schemaId=1), put(world, "any", definition=V1)
     assert await world.reconcile(*keys) == dict.fromkeys(keys, Outcome())
     assert registry.requests == []
-    assert not any("schema" in world.status(key) for key in keys)
-    assert [len(world.status(key)["conditions"]) for key in keys] == [1, 1, 2]
+    assert ["schema" in world.status(key) for key in keys] == [False, True, True]
+    assert [len(world.status(key)["conditions"]) for key in keys] == [1, 2, 2]
 
 
-@pytest.mark.parametrize("framing", ["Confluent", "None"])
-async def test_a_schema_that_can_misread_stays_ready_and_says_so_once(world, framing):
+async def test_a_schema_that_can_misread_stays_ready_and_says_so_once(world):
     for _ in range(2):
-        key = await apply(world, definition=V1, framing=framing)
+        key = await apply(world, definition=V1)
     assert world.condition(key) == ("True", "Ready")
     assert world.condition(key, "SchemaReady") == ("False", "SchemaUnversioned")
     assert len(world.find_events("SchemaUnversioned")) == 1
@@ -88,7 +87,7 @@ async def test_a_topic_with_an_invalid_schema_is_created(world):
 async def test_the_webhook_and_the_reconciler_refuse_alike_and_outside_of_the_event_loop(world, monkeypatch):
     threads, compare = set(), compatibility.compare_versions
     monkeypatch.setattr(compatibility, "compare_versions", lambda *a: threads.add(threading.get_ident()) or compare(*a))
-    options = {"framing": "None", "compatibility": "Backward"}
+    options = {"framing": "None"}
     old = world.get(await apply(world, definition=make_money(2), **options))
     world.restart()
     key = await apply(world, definition=make_money(4), **options)

@@ -8,7 +8,7 @@ import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 
 from sluice.api.reasons import Reason
-from sluice.api.schema import TopicSchema
+from sluice.api.schema import Compatibility, TopicSchema
 from sluice.api.topic import TopicStatus
 from sluice.plan.schema.compatibility import check_schema_change, describe_declared
 from sluice.plan.schema.subjects import apply_options, is_tighter, list_direct_imports
@@ -148,20 +148,56 @@ def test_another_format_is_a_breaking_change():
 
 
 @pytest.mark.parametrize(
+    ("new", "old", "reason"),
+    [
+        (make_spec(V2, framing="None"), make_spec(V1, framing="None"), "will be decoded with the new one"),
+        (make_spec(make_order(SHOP, ID)), make_spec(make_order(ID, SHOP)), "list the previous definition in versions"),
+        (make_spec(make_money(4), schemaId=2), make_spec(make_money(2), schemaId=1), "isn't backward compatible"),
+        (make_spec(V2, schemaId=1), make_spec(V1, schemaId=1), "would be misread"),
+        (make_spec(V2, schemaId=2), make_history(V1, V2), "is no longer listed"),
+        (make_spec('{"type": "string"}', format="JSONSchema"), make_spec("{}", format="JSONSchema"), "isn't backward"),
+    ],
+)
+def test_a_harmful_change_is_refused_unless_the_topic_sets_compatibility_none(new, old, reason):
+    assert reason in find_refusal(new, old)
+    assert reason in find_refusal(new, None, TopicStatus(schema=describe_declared(old)))
+    assert not find_refusal(new.model_copy(update={"compatibility": Compatibility.NONE}), old)
+
+
+@pytest.mark.parametrize(
+    ("format_", "old", "new"),
+    [
+        ("JSONSchema", '{"type": "object"}', '{"type": "object", "properties": {"note": {"type": "string"}}}'),
+        ("Protobuf", "message A { optional int32 a = 1; }", "message A { optional int32 a = 1; optional bool b = 2; }"),
+        ("Avro", V1, LONG),
+    ],
+)
+def test_a_harmless_change_needs_no_setting(format_, old, new):
+    assert not find_refusal(*(make_spec(text, format=format_, framing="None") for text in (new, old)))
+
+
+def test_framed_avro_without_ids_gets_a_field_together_with_its_versions():
+    assert not find_refusal(make_history(V1, V2), make_spec(V1))
+
+
+@pytest.mark.parametrize(
     ("new", "old", "warning"),
     [
         (make_spec(V1), None, "accepts any schema id"),
-        (make_spec(V1, framing="None"), None, "ignores a schema id in the header"),
-        (make_spec(V2, framing="None"), make_spec(V1, framing="None"), "will be decoded with the new one"),
-        (make_spec(make_money(4), schemaId=2), make_spec(make_money(2), schemaId=1), "isn't backward compatible"),
-        (make_spec(V2, schemaId=1), make_spec(V1, schemaId=1), "would be misread"),
-        (make_spec(V2, schemaId=2), make_history(V1, V2), "can't read the records of earlier versions"),
+        (make_spec(V2, compatibility="None"), make_spec(V1), "will be decoded with the new one"),
+        (make_spec(V2, schemaId=1, compatibility="None"), make_spec(V1, schemaId=1), "would be misread"),
+        (make_spec(V2, schemaId=2, compatibility="None"), make_history(V1, V2), "can't read the records of earlier"),
     ],
 )
-def test_a_schema_without_the_new_fields_only_gets_warnings(new, old, warning):
+def test_a_first_schema_and_an_unchecked_change_only_get_warnings(new, old, warning):
     verdict = check_schema_change(new, old)
     assert verdict.refusals == []
     assert warning in " ".join(verdict.warnings)
+
+
+def test_the_status_doesnt_repeat_a_schema_that_would_make_the_topic_too_large():
+    spec = make_spec("{}", format="JSONSchema", imports={"a.json": json.dumps({"description": "x" * 900_000})})
+    assert len(describe_declared(spec).model_dump_json()) < 1000
 
 
 @pytest.mark.parametrize(
