@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from confluent_kafka.admin import AdminClient, ConfigResource, ResourceType
 from playwright.sync_api import Page, expect
 
 from e2e.moving.auditor import MoveAuditor
@@ -24,6 +25,7 @@ from harness.strimzi.strimzi_stand_in import StrimziStandIn, install_strimzi_kin
 from harness.waiting import PATIENCE, wait_until
 
 PAGE = "beside-strimzi.md"
+HOLD = "retentionhold.sluice.dev"
 COUNTRIES = (b"DE", b"FR", b"DE", b"SE", b"NL")
 MISSING_PERMISSIONS = (
     "permission to read Secret {namespace}/reader",
@@ -112,6 +114,44 @@ def test_records_are_found_and_replayed_without_a_route_to_strimzis_brokers(
     assert sorted(copy.value or b"" for copy in kafka.read_topic(shop, "orders-copy")) == wanted
     read_from_open_listener(reader)
     assert strimzi.read_versions() == versions
+
+
+@pytest.mark.timeout(900)
+def test_a_hold_is_not_ready_until_strimzi_stops_managing_its_topic(strimzi: StrimziStandIn, space: Kubectl) -> None:
+    reader = Reader(space)
+    user, cluster = reader.get_manifests("KafkaUser/sluice", "MessagingCluster/strimzi")
+    acl = {"resource": {"type": "topic", "name": "orders"}, "operations": ["AlterConfigs"]}
+    user["spec"]["authorization"]["acls"].append(acl)
+    strimzi.add_user(user)
+    space.apply(cluster)
+    space.wait_condition("messagingcluster.sluice.dev", "strimzi", "Ready", "True")
+    shop = MoveAuditor(space, strimzi.outside_address).config
+    spec = {"clusterRef": {"name": "strimzi"}, "topics": ["orders"], "reason": "a case"}
+
+    space.apply(
+        {"apiVersion": cluster["apiVersion"], "kind": "RetentionHold", "metadata": {"name": "case"}, "spec": spec}
+    )
+    try:
+        hold = space.wait_condition(HOLD, "case", "Ready", "False", reason="ManagedByStrimzi")
+        assert read_cleanup_policy(shop, "orders") == ""
+
+        (message,) = (one["message"] for one in hold["status"]["conditions"] if one["type"] == "Ready")
+        (command,) = re.findall(r"kubectl annotate .*? --field-manager=sluice-cli", message)
+        annotated = reader.attempt(command)
+        assert annotated.returncode == 0, annotated.stderr
+        space.wait_condition(HOLD, "case", "Ready", "True")
+
+        strimzi.reconcile_topics_and_users()
+        assert read_cleanup_policy(shop, "orders") == ""
+    finally:  # a hold prevents the deletion of its namespace
+        space.attempt("sluice", "hold", "release", "case", "--reason=case closed", "--yes")
+    space.wait_condition(HOLD, "case", "Ready", "True", reason="Released")
+
+
+def read_cleanup_policy(config: kafka.Config, topic: str) -> str:
+    admin = AdminClient(config)
+    (answer,) = admin.describe_configs([ConfigResource(ResourceType.TOPIC, topic)]).values()
+    return answer.result(PATIENCE)["cleanup.policy"].value or ""
 
 
 def write_orders(shop: kafka.Config) -> list[bytes]:

@@ -115,12 +115,17 @@ class StrimziStandIn:
         self._entity_operator = EntityOperatorStandIn(
             self._space, self._connect_as_super_user(), self._clients_ca, has_authorizer=has_authorizer
         )
-        self._reconcile_topics_and_users()
+        self.reconcile_topics_and_users()
 
     def add_user(self, manifest: Body) -> None:
         """Apply a KafkaUser, and create its Secret and its ACLs."""
         self._space.apply(manifest)
-        self._reconcile_topics_and_users()
+        self.reconcile_topics_and_users()
+
+    def reconcile_topics_and_users(self) -> None:
+        """Run the Topic Operator and the User Operator once."""
+        with self._entity_lock:
+            self._entity_operator.reconcile()
 
     @contextmanager
     def reconciling(self) -> Iterator[None]:
@@ -164,10 +169,6 @@ class StrimziStandIn:
             except (KubectlError, KafkaUnreachableError) as error:
                 print(f"the stand-in for Strimzi tries again, as the operators do: {error}")
                 stopped.wait(_RECONCILIATION_SECONDS)
-
-    def _reconcile_topics_and_users(self) -> None:
-        with self._entity_lock:
-            self._entity_operator.reconcile()
 
     def _create_other_services(self, kafka: Body) -> None:
         inside = [9090, 9091, *_list_ports(kafka, "internal")]

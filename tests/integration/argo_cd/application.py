@@ -15,7 +15,6 @@ from harness.integration.world import Body, World
 from harness.local_kubernetes.embedded.api import Api
 from tests.integration.argo_cd.installation import ARGO_VERSION, ArgoCd, path_of
 
-_NAME: Final = "shop"
 _AUTHOR: Final = ("-c", "user.name=Ann", "-c", "user.email=ann@example.com")
 
 
@@ -25,8 +24,9 @@ class Application:
     Objects are identified as ``Kind/name``.
     """
 
-    def __init__(self, world: World, argo_cd: ArgoCd, repository: Path) -> None:
+    def __init__(self, world: World, argo_cd: ArgoCd, repository: Path, name: str = "shop") -> None:
         self.argo_cd = argo_cd
+        self._name = name
         self._world = world
         self._repository = repository
         self._api = Api(world.kubeconfig)
@@ -38,7 +38,7 @@ class Application:
         await self._git("init", "--initial-branch=main")
         await self.commit(*objects)
         metadata = {
-            "name": _NAME,
+            "name": self._name,
             "namespace": self.argo_cd.namespace,
             "finalizers": ["resources-finalizer.argocd.argoproj.io"],
         }
@@ -67,14 +67,14 @@ class Application:
 
     async def delete(self) -> None:
         """Delete the Application, and wait until Argo CD has deleted its objects."""
-        await asyncio.to_thread(self._api.delete, f"{self._collection}/{_NAME}")
+        await asyncio.to_thread(self._api.delete, f"{self._collection}/{self._name}")
         await self._wait_until(lambda body: not body, "the Application is deleted")
 
     async def remove_finalizer(self) -> None:
         """Allow the deletion of an Application whose controller is about to stop."""
         if await self._read():
             patch = {"metadata": {"finalizers": None}}
-            await asyncio.to_thread(self._api.patch, f"{self._collection}/{_NAME}", patch)
+            await asyncio.to_thread(self._api.patch, f"{self._collection}/{self._name}", patch)
 
     async def wait_for(self, health: str, sync: str = "Synced") -> Body:
         """The status, once it shows this health and sync status for the last commit, and no sync is running."""
@@ -125,7 +125,7 @@ class Application:
     async def _read(self) -> Body:
         """The Application, or an empty body if it doesn't exist."""
         listed = await asyncio.to_thread(self._api.get, self._collection)
-        return dict(listed["items"][0]) if listed["items"] else {}
+        return next((dict(body) for body in listed["items"] if body["metadata"]["name"] == self._name), {})
 
     def _file_of(self, name: str) -> Path:
         return self._repository / f"{name.replace('/', '-')}.yaml"

@@ -89,6 +89,14 @@ async def application(
         await made.remove_finalizer()
 
 
+@pytest.fixture
+async def other_application(shop: World, application: Application, tmp_path: Path) -> AsyncIterator[Application]:
+    """A second Application for that namespace, in the same Argo CD and with a repository of its own."""
+    made = Application(shop, application.argo_cd, tmp_path / "other-repository", "billing")
+    yield made
+    await made.remove_finalizer()
+
+
 def _start_garbage_collector(kubeconfig: Path, folder: Path) -> Process:
     """Argo CD deletes in the foreground: the collector first deletes what an object owns, and then releases it.
 

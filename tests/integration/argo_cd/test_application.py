@@ -31,6 +31,7 @@ pytestmark = [
 
 DAY = 86_400_000
 RECORDS = 500
+CONSUMED = 200
 SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
 
 
@@ -48,6 +49,10 @@ class Manifests:
     @property
     def login(self) -> str:
         return f"{self.shop.namespace}-checkout"
+
+    @property
+    def group_id(self) -> str:
+        return f"{self.shop.namespace}-billing"
 
     def cluster(self, **spec: Any) -> Body:
         external = {
@@ -70,9 +75,8 @@ class Manifests:
         }
         return self.shop.manifest("User", name, spec)
 
-    def group(self) -> Body:
-        spec = {"groupId": f"{self.shop.namespace}-billing", "topics": [self.orders]}
-        return self.shop.manifest("ConsumerGroup", "billing", spec)
+    def group(self, name: str = "billing", **spec: Any) -> Body:
+        return self.shop.manifest("ConsumerGroup", name, {"groupId": self.group_id, "topics": [self.orders], **spec})
 
 
 @pytest.fixture
@@ -96,6 +100,48 @@ async def write_orders(manifests: Manifests) -> None:
 async def read_values(kafka: KafkaCluster, topic: str) -> list[bytes | None]:
     records = await asyncio.to_thread(clients.read_topic, {"bootstrap.servers": kafka.bootstrap}, topic)
     return [record.value for record in records]
+
+
+async def read_offsets(manifests: Manifests) -> dict[tuple[str, int], int]:
+    config = {"bootstrap.servers": manifests.kafka.bootstrap}
+    return await asyncio.to_thread(clients.committed_offsets, config, manifests.group_id)
+
+
+async def consume_some_orders(manifests: Manifests) -> dict[tuple[str, int], int]:
+    """Write the orders, let the group consume some of them, and return its offsets."""
+    await write_orders(manifests)
+    config = {"bootstrap.servers": manifests.kafka.bootstrap, "auto.offset.reset": "earliest"}
+    await asyncio.to_thread(clients.consume_as_group, config, manifests.group_id, manifests.orders, CONSUMED)
+    offsets = await read_offsets(manifests)
+    assert sum(offsets.values()) == CONSUMED
+    return offsets
+
+
+async def wait_for_deletion_window(shop: World) -> None:
+    """Wait until the grace period of the pruned Topic and ConsumerGroup is over, and the topic's window has begun."""
+
+    async def has_begun() -> bool:
+        remaining = [*await shop.list("Topic", API_VERSION), *await shop.list("ConsumerGroup", API_VERSION)]
+        windows = await shop.list("DeletedTopic", API_VERSION)
+        return not remaining and any("until" in window.get("status", {}) for window in windows)
+
+    await eventually(has_begun, "only a DeletedTopic is left", pause=0.5)
+
+
+async def check_that_all_is_back(manifests: Manifests, offsets: dict[tuple[str, int], int]) -> None:
+    """Check the records and the offsets, that the new objects own them, and that the User can write again."""
+    shop = manifests.shop
+    assert len(await read_values(manifests.kafka, manifests.orders)) == RECORDS
+    assert await read_offsets(manifests) == offsets
+    assert (await shop.status(Key("Topic", shop.namespace, "orders")))["origin"] == "Created"
+    assert (await shop.status(Key("ConsumerGroup", shop.namespace, "billing")))["origin"] == "Created"
+
+    async def list_denials() -> list[object]:
+        return [acl for acl in await shop.admin.describe_acls("User:*") if acl.name == manifests.orders]
+
+    await eventually_equals(list_denials, [])
+    config = config_in(await read_secret(shop), "librdkafka.json")
+    assert await asyncio.to_thread(clients.produce, config, manifests.orders, [clients.Write(None, b"order")]) == 1
 
 
 async def read_secret(shop: World, name: str = "checkout-kafka") -> dict[str, str]:
@@ -239,6 +285,48 @@ async def test_a_rename_in_one_commit_keeps_the_records_and_the_password_of_a_ru
     assert sorted(await read_values(external_kafka, manifests.orders)) == sorted(written)
     assert await read_secret(shop) == secret
     assert await logs_in(secret)
+
+
+async def test_a_move_to_another_application_in_one_step_keeps_the_records_and_the_offsets(
+    application: Application, other_application: Application, manifests: Manifests, shop: World
+) -> None:
+    moved = [manifests.topic(), manifests.group(deletionPolicy="Delete")]
+    await application.create(manifests.cluster(), manifests.user(), *moved)
+    await application.wait_for("Healthy")
+    offsets = await consume_some_orders(manifests)
+
+    # The worse order: the old Application has finished pruning before the new one syncs.
+    await application.commit(remove=["Topic/orders", "ConsumerGroup/billing"])
+    await wait_for_deletion_window(shop)
+    await other_application.create(*moved)
+    status = await other_application.wait_for("Healthy")
+
+    assert list_health(status) == {"Topic/orders": "Healthy", "ConsumerGroup/billing": "Healthy"}
+    assert set(list_health(await application.wait_for("Healthy"))) == {"MessagingCluster/demo", "User/checkout"}
+    await check_that_all_is_back(manifests, offsets)
+
+
+async def test_a_rename_whose_successors_are_rejected_loses_nothing_and_can_be_reverted(
+    application: Application, manifests: Manifests, shop: World
+) -> None:
+    group = manifests.group(deletionPolicy="Delete")
+    await application.create(manifests.cluster(), manifests.user(), manifests.topic(), group)
+    await application.wait_for("Healthy")
+    offsets = await consume_some_orders(manifests)
+
+    # Only the API server finds these mistakes, so Argo CD's dry run passes, and it prunes the old objects.
+    rejected = [
+        manifests.topic("orders-v2", config={"min.insync.replicas": "2"}),
+        manifests.group("billing-v2", deletionPolicy="Remove"),
+    ]
+    await application.commit(*rejected, remove=["Topic/orders", "ConsumerGroup/billing"])
+    await application.wait_for_failed_sync()
+    await wait_for_deletion_window(shop)
+    assert await read_offsets(manifests) == offsets
+
+    await application.revert()
+    await application.wait_for("Healthy")
+    await check_that_all_is_back(manifests, offsets)
 
 
 async def test_prune_last_stops_the_rename_of_a_topic_until_a_person_deletes_the_old_object(

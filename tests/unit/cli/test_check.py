@@ -343,7 +343,8 @@ DELETE = {"deletionPolicy": "Delete"}
 )
 def test_a_rename_warns_of_what_a_late_successor_loses(kind, spec, loss):
     code, said = check_change(make_manifest(kind, "orders", spec), make_manifest(kind, "renamed", spec))
-    assert (code, f"within 30 seconds afterwards. Otherwise, deleting this object {loss}" in said) == (0, True), said
+    limit = "a day" if "deletionPolicy" in spec else "30 seconds"
+    assert (code, f"within {limit} afterwards. Otherwise, deleting this object {loss}" in said) == (0, True), said
 
 
 def test_a_renamed_topic_that_is_retained_loses_nothing():

@@ -415,8 +415,12 @@ class ManifestChange:
         loss = _describe_late_loss(old)
         if (why := self._explain_unfit_successor(old, successor)) is not None:
             return f"{successor} can't take over from this object, because {why}. Deleting this object {loss}"
+        has_day = (
+            old["spec"].get("deletionPolicy") == "Delete" and not {"deletionWindow", "retention"} & old["spec"].keys()
+        )
+        limit = "a day" if has_day else GRACE_TEXT
         return (
-            f"{takes_over} only if it is created before this object is deleted, or under Argo CD within {GRACE_TEXT} "
+            f"{takes_over} only if it is created before this object is deleted, or under Argo CD within {limit} "
             f"afterwards. Otherwise, deleting this object {loss}"
         )
 
