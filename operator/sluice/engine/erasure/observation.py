@@ -21,8 +21,10 @@ from sluice.plan.erasure.compaction_settings import LOWERED, TOMBSTONES_KEPT, lo
 from sluice.plan.erasure.refusal import ErasureTarget
 from sluice.plan.external_kafka.required_requests import READING_SETTINGS
 from sluice.plan.ownership import find_owners
+from sluice.plan.renames import IMPLIED_WINDOW
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.topic.record_lifetime import LIFETIME_KEYS
+from sluice.plan.window.deleted_topic import implies_window
 from sluice.plan.window.lookup import DeletionWindows, inherited_minimum_retentions
 from sluice.plan.window.minimum_retention import minimum_retention_end, minimum_retentions_of
 
@@ -53,7 +55,6 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
 
     clusters = _list_clusters_of_same_kafka(context, cluster)
     topic_objects = [_topic(context, each, name) or {} for each in clusters]
-    own_status = status_of(topic_objects[0])
     # If an erasure has lowered the topic's compaction settings, its status has their previous values.
     lowered = lowered_topics(context.index.list(erasure.key.kind)).get(topic.id)
     ids = {topic.id, *restored.previous_ids(topic.id)}
@@ -66,7 +67,7 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
         hold=_find_hold(context, clusters, name, topic.id),
         minimum_retentions=_list_minimums_in_force(context, clusters, name, topic.id, restored),
         window=next(_windows(context, cluster, topic.id, ids), None),
-        coming_window=own_status.get("deletionWindow"),
+        coming_window=_find_coming_window(context, cluster, topic_objects[0]),
         kafka=kafka,
         previous_ids=restored.previous_ids(topic.id),
         trimmed=any(_is_trimmed(body) for body in topic_objects),
@@ -115,6 +116,14 @@ def _is_trimmed(topic: Mapping[str, Any]) -> bool:
 def _topic(context: Context, cluster: Cluster, name: str) -> Mapping[str, Any] | None:
     key = find_owners(context.index.claiming(cluster.key, "Topic", [name]), cluster).get(name)
     return None if key is None else context.index.get(key)
+
+
+def _find_coming_window(context: Context, cluster: Cluster, body: Mapping[str, Any]) -> str | None:
+    """The deletion window that the Topic with this body would leave. Its status doesn't show one that is implied."""
+    topic = get_readable(context, key_of(body)) if body else None
+    if topic is None:
+        return None
+    return IMPLIED_WINDOW if implies_window(topic, cluster.spec) else topic.status.deletion_window
 
 
 def _owner(context: Context, cluster: Cluster, name: str, ids: Container[str] | None) -> Key | None:
