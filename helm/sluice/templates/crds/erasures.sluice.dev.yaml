@@ -81,6 +81,14 @@ spec:
                 description: Allows Sluice to override the topic's `min.compaction.lag.ms` during the erasure. Kafka then
                   removes the superseded records of all keys, including recent records.
                 type: boolean
+              keyFraming:
+                description: 'Whether keys have a schema id, if the Topic doesn''t set `schema.keyFraming: Confluent`. `Confluent`:
+                  Sluice erases the key under every schema id. `None`: keys that differ in any byte are different keys. Without
+                  this field, the Erasure is refused if the key seems to have values under another schema id.'
+                enum:
+                - None
+                - Confluent
+                type: string
             required:
             - clusterRef
             - topic
@@ -179,7 +187,7 @@ spec:
                     format: date-time
                     type: string
                   ends:
-                    description: Offset up to which each partition was searched.
+                    description: Offset in each partition before which the key's records are erased.
                     items:
                       type: integer
                       format: int64
@@ -217,8 +225,8 @@ spec:
                       type: integer
                       format: int64
                     type: array
-                    description: 'The schema ids with which the key was found, where 0 means no id. Sluice erases the key
-                      with each of these ids. Present if the Topic sets `schema.keyFraming: Confluent`.'
+                    description: The schema ids with which the key was found, where 0 means no id. Sluice erases the key with
+                      each of these ids. Present if `keyFraming` is `Confluent` in the Erasure or in the Topic.
                   keyHeader:
                     type: string
                     description: The `__key_schema_id` header of the key's records, in hexadecimal. Sluice adds the same header

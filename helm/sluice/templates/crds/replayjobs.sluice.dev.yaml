@@ -180,7 +180,9 @@ spec:
                               type: string
                               description: End time. The range includes records with a timestamp before this time.
                             at:
-                              description: '`Latest` is the last stable offset when the plan is made.'
+                              description: '`Latest` is the end of the partition when the plan is made. A Copy waits for transactions
+                                that are open at that time. A Redrive or a dismissal ends before them, at the last stable
+                                offset.'
                               enum: &id004
                               - Latest
                               type: string
@@ -382,7 +384,8 @@ spec:
                             type: string
                             description: End time. The range includes records with a timestamp before this time.
                           at:
-                            description: '`Latest` is the last stable offset when the plan is made.'
+                            description: '`Latest` is the end of the partition when the plan is made. A Copy waits for transactions
+                              that are open at that time. A Redrive or a dismissal ends before them, at the last stable offset.'
                             enum: *id004
                             type: string
                           ago:
@@ -529,7 +532,9 @@ spec:
                                   type: string
                                   description: End time. The range includes records with a timestamp before this time.
                                 at:
-                                  description: '`Latest` is the last stable offset when the plan is made.'
+                                  description: '`Latest` is the end of the partition when the plan is made. A Copy waits for
+                                    transactions that are open at that time. A Redrive or a dismissal ends before them, at
+                                    the last stable offset.'
                                   enum: *id004
                                   type: string
                                 ago:
@@ -612,18 +617,18 @@ spec:
                         x-kubernetes-list-type: map
                       latenessSeconds:
                         default: 3600
-                        description: For a range that ends at a time, how many seconds past the end Sluice keeps reading,
+                        description: 'With `readToEnd: false`, how many seconds past the range''s end time Sluice keeps reading,
                           to catch records that arrived late. Sluice reads each partition at least up to the first record
-                          that is this much later than the end. Records outside the range aren't copied.
+                          that is this much later than the end. Records outside the range aren''t copied.'
                         minimum: 0
                         type: integer
                         format: int64
                       readToEnd:
-                        description: Applies only to a range that ends at a time. If true, Sluice reads each partition to
-                          its end (the last stable offset when the plan is made), and copies only the records in the range.
-                          If false, Sluice stops reading a partition once it finds only records that are later than the range.
-                          `unreadFrom` in `status.plan.partitions` is then the offset at which it stops.
                         type: boolean
+                        description: Applies only to a range that ends at a time. By default, Sluice reads each partition
+                          to its end, and copies only the records in the range. If false, Sluice stops reading a partition
+                          once samples show only records that are later than the range, which is faster but can miss records
+                          that arrived late. `unreadFrom` in `status.plan.partitions` is then the offset at which it stops.
                     type: object
                     x-kubernetes-validations:
                     - message: 'the range ends before it starts: to.offset is below from.offset'
@@ -1414,6 +1419,12 @@ spec:
                   description: The code of a plan's warning that refuses the replay, unless the ReplayJob accepts it.
                   enum:
                   - OffsetLooksLikeTime
+                  - StartDeleted
+                  - UndatedRecords
+                  - EmptyUndatedRange
+                  - EndNotReached
+                  - OtherTopicUnread
+                  - TombstonesMissing
                   type: string
                 maxItems: 32
                 minItems: 1
@@ -2391,6 +2402,12 @@ spec:
                     type: object
                     description: 'With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of each target''s
                       Topic object. Targets that aren''t listed use `Murmur2`.'
+                  tombstoneTargets:
+                    items:
+                      type: string
+                    type: array
+                    description: 'With a filter on values or headers: the compacted targets, which also get the tombstones
+                      of the keys that the filter selects.'
                   expressionRules:
                     type: integer
                     description: 'With `select.value` or `target.schema: Migrate`: version of the rules that workers use to

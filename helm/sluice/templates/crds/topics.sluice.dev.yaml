@@ -193,7 +193,8 @@ spec:
                 type: string
                 description: 'With `deletionPolicy: Delete`, how long the topic is kept after you delete this object, such
                   as `7d`. Until then, you can restore the topic. If the retention class also sets a deletion window, the
-                  longer window applies.'
+                  longer window applies. If neither sets one, a topic with records gets a day if Argo CD manages this object,
+                  and otherwise none. Set `0s` to delete the topic without a deletion window.'
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                   message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
