@@ -11,6 +11,7 @@ from harness.replay_checks import copy_rules
 from harness.simulation.kafka import NO_TIMESTAMP
 from harness.simulation.subject import to_seconds
 from harness.simulation.subjects.cluster import CLUSTER
+from harness.simulation.subjects.copying import tombstones
 
 SOURCE_CLUSTER = f"{CLUSTER.namespace}/{CLUSTER.name}"
 _EARLIEST, _LATEST = {"at": "Earliest"}, {"at": "Latest"}
@@ -104,6 +105,8 @@ class Prediction:
         failures: by span, the offset of each record that ends the replay, with the reason of the condition.
         counts: fields of ``status.progress``.
         unevaluated: by span and offset, the cause for which the expression can't be evaluated for a record.
+        deleted_keys: by span, the keys of the tombstones that are judged by what the target contains.
+        is_ambiguous: whether such a judgement depends on the order of the workers, or on where the spec is changed.
     """
 
     refusals: list = field(default_factory=list)
@@ -112,6 +115,8 @@ class Prediction:
     failures: dict = field(default_factory=dict)
     counts: Counter = field(default_factory=Counter)
     unevaluated: dict = field(default_factory=dict)
+    deleted_keys: dict = field(default_factory=dict)
+    is_ambiguous: bool = False
 
 
 class _NoPositionError(Exception):
@@ -133,6 +138,7 @@ def predict(name, spec, situation, unread=()):
             records = situation.sources[span.source][span.partition].records
             records = [record for record in records if record.offset < end and span.has(record)]
             _copy_span(name, spec, span, records, situation.targets[span.target], prediction)
+        prediction.is_ambiguous |= _has_split_deleted_keys(spec, situation, prediction)
     return prediction
 
 
@@ -288,10 +294,16 @@ def _copy_span(name, spec, span, in_range, target, prediction):
     """Apply the rules in the order of "Skipping records" in docs/reference/replay-behavior.md."""
     select, selected, failures = spec.get("select", {}), [], []
     unevaluated = prediction.unevaluated[span] = {}
+    keeps_tombstones, by_key = tombstones.are_kept(spec, target), []
     for record in in_range:
+        if spec.get("excludeReplayed") and copy_rules.is_replayed(record):
+            continue
         try:
-            is_excluded = spec.get("excludeReplayed") and copy_rules.is_replayed(record)
-            if not is_excluded and copy_rules.is_selected(select, record, unevaluated):
+            if keeps_tombstones and record.value is None and not tombstones.is_matched(select, record):
+                if tombstones.depends_on_key(select, record):
+                    by_key.append(record)
+                    selected.append(record)
+            elif copy_rules.is_selected(select, record, unevaluated):
                 selected.append(record)
         except copy_rules.ExpressionError:
             failures.append((record.offset, "InvalidRecord"))
@@ -303,6 +315,9 @@ def _copy_span(name, spec, span, in_range, target, prediction):
         absent = newer = _drop_present(rule, selected, target.partitions[span.partition], prefix)
     if spec.get("ordering") == "SkipSuperseded":
         newer = [record for record in absent if not _is_superseded(record, target.partitions[span.partition])]
+    prediction.is_ambiguous |= bool(by_key and failures)  # the user continues with another onError
+    needless = _find_needless_tombstones(spec, span, by_key, newer, target, prediction)
+    selected, absent, newer = ([one for one in some if one not in needless] for some in (selected, absent, newer))
     if target.is_compacted:
         failures += [(record.offset, "WorkerFailed") for record in newer if record.key is None]
     if failures:
@@ -320,6 +335,44 @@ def _copy_span(name, spec, span, in_range, target, prediction):
         superseded=len(absent) - len(newer),
         records=len(newer),
     )
+
+
+def _find_needless_tombstones(spec, span, by_key, to_write, target, prediction):
+    """Those of the tombstones ``by_key`` that would delete no selected key. ``to_write`` may include them."""
+    select, needless = spec.get("select", {}), []
+    prediction.deleted_keys[span] = {record.key for record in by_key}
+    for tombstone in by_key:
+        number = copy_rules.choose_partition(spec["target"], len(target.partitions), span.partition, tombstone.key)
+        before = [one for one in to_write if one.offset < tombstone.offset and one not in needless]
+        is_written = any(one.key == tombstone.key for one in before)
+        is_needed = is_written or tombstones.deletes_match(select, tombstone, target.partitions[number])
+        if not is_needed:
+            needless.append(tombstone)
+        if "value" in select and select["value"].get("onError", "Fail") == "Fail":
+            # If the spec is changed, the copies of the earlier spec count as those of another producer.
+            changes = spec.get("headers", {})
+            copies = [one._replace(headers=copy_rules.change_headers(one.headers, changes)) for one in before]
+            is_needed_later = tombstones.deletes_match(select, tombstone, [*target.partitions[number], *copies])
+            prediction.is_ambiguous |= is_needed != is_needed_later
+    return needless
+
+
+def _has_split_deleted_keys(spec, situation, prediction):
+    """Whether a copy that merges partitions deletes a key that is also in another partition of either topic."""
+    if spec["target"].get("partitioning", "Preserve") == "Preserve":
+        return False
+    for span, keys in prediction.deleted_keys.items():
+        others = [
+            copies for other, copies in prediction.copies.items() if other != span and other.target == span.target
+        ]
+        if any(copy.content[0] in keys for copies in others for copy in copies):
+            return True
+        partitions = situation.targets[span.target].partitions
+        for number, records in enumerate(partitions):
+            for key in keys.intersection(record.key for record in records):
+                if number != copy_rules.choose_partition(spec["target"], len(partitions), span.partition, key):
+                    return True
+    return False
 
 
 def _drop_present(rule, records, in_target, prefix):

@@ -71,7 +71,8 @@ class SpecDrawer:
         for odds, changes in ((0.25, {"parallelism": 2}), (0.08, {"dryRun": True})):
             if chance.random() < odds:
                 self._spec |= changes
-        return merge_patch(self._spec, self._draw_careless_change()) if chance.random() < 0.15 else self._spec
+        careless = merge_patch(self._spec, self._draw_careless_change()) if chance.random() < 0.15 else self._spec
+        return self._spec if self._predict(careless).is_ambiguous else careless
 
     def _predict(self, spec):
         return model.predict("drawn", spec, self._situation)
@@ -86,7 +87,7 @@ class SpecDrawer:
             spec = merge_patch(self._spec, draw_change())
             after = self._predict(spec)
             is_enough = after.counts["records"] >= max(_FEWEST_RECORDS, before.counts["records"] / 3)
-            if is_enough and list(after.copies.values()) != list(before.copies.values()):
+            if is_enough and not after.is_ambiguous and list(after.copies.values()) != list(before.copies.values()):
                 self._spec, self._prediction = spec, after
                 return
 
