@@ -4,7 +4,7 @@ import argparse
 import json
 import sys
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 
 from harness.simulation.clock import BEGINNING
 from harness.simulation.coverage.blind_spots import BlindSpots
@@ -38,7 +38,7 @@ def print_notices(history):
 def main():
     options, begun = parse_arguments(), time.monotonic()
     themes = options.theme or TURNS
-    failures, count = defaultdict(list), 0
+    failures, count, counts = defaultdict(list), 0, Counter()
     blind_spots, recorders = BlindSpots(), BlindSpots.RECORDERS if options.blind_spots else ()
     for seed in (first + step for first in options.seed for step in range(options.histories)):
         if time.monotonic() - begun >= options.seconds:
@@ -46,6 +46,7 @@ def main():
         history = draw(themes[seed % len(themes)], seed, options.acts, recorders)
         blind_spots.remove_seen(history)
         count += 1
+        counts.update(history.counts)
         if history.violation is None:
             if options.log and options.histories == 1:
                 print(*history.write_story(), sep="\n")
@@ -59,6 +60,8 @@ def main():
             if options.log:
                 print_notices(history)
     result = {"histories": count, "cpu_seconds": round(time.process_time(), 1), "violations": failures}
+    if counts:
+        result["counts"] = dict(sorted(counts.items()))
     print(json.dumps(result | blind_spots.report() if options.blind_spots else result))
     return 1 if failures else 0
 

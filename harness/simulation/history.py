@@ -2,6 +2,7 @@
 
 import random
 import traceback
+from collections import Counter
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -39,6 +40,7 @@ class History:
     acts: list = field(default_factory=list)
     violation: ViolationError | None = None
     notices: list = field(default_factory=list)
+    counts: Counter = field(default_factory=Counter)
     recorders: dict = field(default_factory=dict)
     """By name, the subjects that were added to the theme only to watch the history."""
 
@@ -90,7 +92,7 @@ def _run(theme, seed, list_acts, recorders=()):
     history = History(theme, seed)
     try:
         with story(theme, seed, recorders) as simulation:
-            history.notices = simulation.notices
+            history.notices, history.counts = simulation.notices, simulation.counts
             history.recorders = {recorder.name: getattr(simulation, recorder.name) for recorder in recorders}
             for act in list_acts(simulation):
                 history.acts.append(act)

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import random
+from collections import Counter
 from contextlib import ExitStack
 from unittest.mock import patch
 
@@ -47,6 +48,7 @@ class Simulation(Region):
         regions: itself, and those of `add_region`.
         after_new_region: functions that get each region that is added.
         notices: all that users could read, in order.
+        counts: events that break no promise, but whose frequency matters.
     """
 
     def __init__(self, subjects, seed):
@@ -56,6 +58,7 @@ class Simulation(Region):
         self._chance = random.Random(f"servers {seed}")  # noqa: S311 - it has to be repeatable
         self.kafkas = []
         self.notices = []
+        self.counts = Counter()
         super().__init__(self, "kafka.example:9092")
         self.regions = [self]
         self.after_new_region = []
