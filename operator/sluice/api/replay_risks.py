@@ -13,3 +13,6 @@ class Risk(StrEnum):
     END_NOT_REACHED = "EndNotReached"
     OTHER_TOPIC_UNREAD = "OtherTopicUnread"
     TOMBSTONES_MISSING = "TombstonesMissing"
+    COPIED_BEFORE = "CopiedBefore"
+    COPIED_BEFORE_RESTORE = "CopiedBeforeRestore"
+    UNKNOWN_COPIES = "UnknownCopies"

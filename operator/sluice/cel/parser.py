@@ -413,6 +413,23 @@ class CelParser:
         return self._note(node, first_token, "macro", name, parts, variable)
 
 
+def replace_literals(text: str, replace: Callable[[bytes], str]) -> str:
+    """An expression without comments, and with ``replace`` applied to each string's content and each number's digits.
+
+    Raises ValueError or KeyError if a string is invalid.
+    """
+
+    def rewrite(match: re.Match[str]) -> str:
+        if match["text"]:
+            content = _read_literal("text", match[0])
+            return f'"{replace(content if isinstance(content, bytes) else content.encode())}"'
+        if match["int"] or match["double"]:
+            return replace(match[0].encode())
+        return "" if match[0].startswith("//") else match[0]
+
+    return _TOKEN.sub(rewrite, text)
+
+
 def _read_literal(kind: str, token: str) -> Any:
     """Return the value of a number, a string or bytes. A prefix ``r`` turns off escapes, and ``b`` means bytes."""
     if kind == "double":

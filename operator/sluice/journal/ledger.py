@@ -44,12 +44,15 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.offset_ranges import NO_OFFSETS, RangesByPartition, format_by_partition, parse_by_partition
-from sluice.plan.records.record_redaction import redact_record_texts
+from sluice.plan.records.record_redaction import REDACTED, redact_record_texts
 from sluice.plan.replay.handled_dead_letters import RedrivePosition, collect_handled, list_unrecorded
 from sluice.plan.replay.planning.earlier_replays import CarriedStart, ReplayHashes, list_origins
+from sluice.plan.replay.planning.filter_overlap import FilterSummary
 from sluice.plan.replay.planning.gaps import list_planned_offsets, read_gaps, with_gaps
 from sluice.plan.replay.position.expression_problems import count_unevaluated
 from sluice.plan.replay.position.offset_metadata import NOTHING, NUMBERS, Counts
+from sluice.plan.warnings.stored_warnings import read_warnings, with_warnings
+from sluice.plan.warnings.warning_codes import WarningCode, list_texts
 from sluice.schema.schema import NO_SCHEMAS, Schemas
 
 TOPIC: Final = "sluice-replay-ledger"
@@ -129,6 +132,8 @@ class LedgerEntry:
     has chosen. In a missing partition they are unknown."""
     carried: CarriedStart | None = field(default=None, hash=False)
     """The first waiting dead letters after the last restore, for a Redrive or a dismissal that is ``restored``."""
+    filter: FilterSummary | None = None
+    """The HMACs of the filter's terms; None in entries of releases up to 0.6.0."""
 
     @property
     def origins(self) -> frozenset[str]:
@@ -176,6 +181,16 @@ class LedgerEntry:
         counted["unrecorded_partitions"] = list_unrecorded(self.plan, self.counts.filtered, self.handled) or None
         return measured.model_copy(update={**counted, "invalid_records": list(self.invalid_records)})
 
+    def without_quotations(self) -> LedgerEntry:
+        """A copy of the entry without the texts that may quote an expression, and so a user's key."""
+        problems = tuple(problem.model_copy(update={"reason": REDACTED}) for problem in self.problems)
+        warnings = read_warnings(self.plan)
+        kept = [warning for warning in warnings if warning.code is not WarningCode.EXPRESSION_MISTAKE]
+        if kept == warnings:
+            return replace(self, problems=problems)
+        lasting = self.lasting and tuple(text for text in list_texts(kept) if text in self.lasting)
+        return replace(self, problems=problems, plan=with_warnings(self.plan, kept), lasting=lasting)
+
     def to_json(self) -> str:
         """Serialize the entry as the value of its record in the ledger topic. Unset fields are left out."""
         plan = self.plan.manifest()
@@ -214,6 +229,7 @@ class LedgerEntry:
             "groupTopics": list(self.group_topics) if self.group_topics else None,
             "handled": format_by_partition(self.handled) or None,
             "carried": self.carried.as_json() if self.carried else None,
+            "filter": self.filter.as_json() if self.filter else None,
         }
 
     @classmethod
@@ -250,6 +266,7 @@ class LedgerEntry:
                 group_topics=tuple(value.get("groupTopics", ())),
                 handled=parse_by_partition(value.get("handled")),
                 carried=CarriedStart.read(value["carried"]) if "carried" in value else None,
+                filter=FilterSummary.read(value["filter"]) if "filter" in value else None,
             )
         except KeyError as error:
             raise ValueError(f"ledger entry {key} is missing the field {error}") from error
@@ -330,6 +347,10 @@ class Ledger:
                 return await _parse(key, value)
         return None
 
+    async def has_entry(self, key: str) -> bool:
+        """Whether the ledger knows the replay ``key``, of whichever mode. Raises as `values`."""
+        return bool(await self.values(lambda of, _: of.partition(":")[2] == key))
+
     async def find_replays(
         self, topic_ids: Collection[str], wanted: Callable[[str], bool] = lambda _key: True
     ) -> AsyncGenerator[KnownReplay | UnreadableEntry]:
@@ -407,7 +428,7 @@ class Ledger:
 
     async def write(self, entry: LedgerEntry) -> None:
         """Write an entry, and wait for Kafka's acknowledgement. Raises the errors of `put`."""
-        await self.put(entry.record_key, await asyncio.to_thread(entry.to_json))
+        await self.put(entry.record_key, await asyncio.to_thread(entry.without_quotations().to_json))
 
     async def values(self, wanted: Callable[[str, str], bool]) -> dict[str, str]:
         """The latest value of each record key, if ``wanted(key, value)``. Other values don't stay in memory.

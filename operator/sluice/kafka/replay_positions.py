@@ -128,7 +128,8 @@ class ShardTransactions(Transactions):
                 f" {', '.join(missing[:5])}{f' and {len(missing) - 5} more' if len(missing) > 5 else ''}. Either the"
                 " position expired, or someone reset the group",
                 advice="Starting again could copy records twice, so find out which records the target already"
-                " contains, and create a ReplayJob with a different name that starts after them",
+                " contains, delete this ReplayJob, and apply it with another spec.runId and a range that starts after"
+                " them",
             )
         return positions
 

@@ -171,6 +171,6 @@ def _explain_divergence(wanted: WantedBatches, there: EpochEnd) -> RangeLostErro
         f"{wanted.place}: the source lost the records from {since} in an unclean leader election, and other records "
         f"may now have their offsets. This replay had read up to offset {last}, and the records that it copied remain "
         "in the target",
-        advice="To copy the source's current records, create a ReplayJob with a different name whose range "
-        f"starts {begin}",
+        advice="To copy the source's current records, delete this ReplayJob, and apply it with another spec.runId and "
+        f"a range that starts {begin}",
     )

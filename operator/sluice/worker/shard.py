@@ -96,8 +96,8 @@ class Shard:
                 f"the committed offset of group {self._assignment.group} in {committed_as} is {position.offset}, "
                 f"which is outside the replay's range from {slice_.start} to {slice_.end}, "
                 "so someone must have changed it",
-                advice="Check which records the target contains, and create a ReplayJob with a different name whose "
-                "range starts after those records",
+                advice="Check which records the target contains, delete this ReplayJob, and apply it with another "
+                "spec.runId and a range that starts after those records",
             )
         owner = self._assignment.owner(self._number)
         if position.offset < end:

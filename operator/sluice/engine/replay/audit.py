@@ -11,15 +11,19 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode, ReplayJobSpec, ReplayPhase, ReplayProgress
 from sluice.api.replay_pace import in_words
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
-from sluice.engine.replay.identity import run_name_of
+from sluice.engine.replay.identity import ledger_key_of, run_name_of, twin_key_of
+from sluice.engine.runtime.erasure_hmac import read_hmac_key
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import TOPIC as AUDIT
 from sluice.journal.audit import AuditLog
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.approval.approvers import broken_glass, read_approvals
+from sluice.plan.replay.hidden_filters import hide_filter
+from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.planning.target import destination_cluster, origin_prefix
 from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
 from sluice.plan.replay.suspend_resume_cancel import ControlAct, find_control_entry, pace_digest
@@ -28,7 +32,6 @@ logger = logging.getLogger(__name__)
 
 _REQUEST_FACTS: Final = {act: AuditFact[act.name] for act in ControlAct}
 _AUDITED_FIELDS: Final = {
-    "select",
     "exclude_replayed",
     "headers",
     "provenance",
@@ -78,13 +81,20 @@ class ReplayAudit:
         self._context = context
 
     async def record_plan(self, job: ReplayJob, plan: ReplayPlan) -> None:
-        """Record the frozen plan of a Copy, a Redrive or a dismissal."""
+        """Record the frozen plan of a Copy, a Redrive or a dismissal.
+
+        Also raises what `read_hmac_key` raises, because a filter is never recorded in clear text.
+        """
+        if job.spec.dry_run or not self._context.audit.is_unwritten(job, _entry(job, AuditFact.PLANNED, plan.hash, {})):
+            return
         detail = {
             "requestedBy": job.annotations.get(REQUESTED_BY, ""),
             "source": job.spec.source.manifest(),
             **_dump_routing(job.spec),
             **job.spec.model_dump(mode="json", by_alias=True, exclude_defaults=True, include=_AUDITED_FIELDS),
         }
+        if job.spec.select is not None:
+            detail["select"] = hide_filter(job.spec.select, await read_hmac_key(self._context, job.namespace))
         if source_cluster := origin_prefix(job.spec, job.namespace).rstrip("/"):
             detail["sourceCluster"] = source_cluster
         detail |= {
@@ -175,9 +185,12 @@ class ReplayAudit:
         through a disk failure or a manual change. ``never_began`` means that the ledger proves that no worker ran. In
         that case, a start in the audit log is ignored, because it is recorded before the workers start.
         """
-        times = {fact["fact"]: fact["at"] for fact in await self._read_run(job)}
+        times = {fact["fact"]: fact["at"] for fact in await self._read_run(job, run_name_of(job))}
+        if never_began:
+            times.pop(AuditFact.STARTED, None)
+        times = await self._read_lost_twin(job) | times
         for fact, words in _FINAL_FACTS.items():
-            if fact in times and not (never_began and fact is AuditFact.STARTED):
+            if fact in times:
                 return (
                     f"according to the audit log (topic {AUDIT}), a replay with this name and spec {words} at "
                     f"{times[fact]}, but its entry is missing from ledger topic {LEDGER}. Running it again could "
@@ -185,13 +198,26 @@ class ReplayAudit:
                 )
         return None
 
+    async def _read_lost_twin(self, job: ReplayJob) -> dict[str, str]:
+        """The times of the facts about a replay's twin, if the ledger doesn't have that twin."""
+        key = twin_key_of(job)
+        facts = [] if key == ledger_key_of(job) else await self._read_run(job, run_name(key))
+        if facts and await self._context.ledgers.open(await self._connect(job)).has_entry(key):
+            return {}
+        return {fact["fact"]: fact["at"] for fact in facts}
+
     async def find_first_time(self, job: ReplayJob) -> datetime | None:
         """The time of the first entry of any object with this name and spec; None if there is no entry."""
-        return min((datetime.fromisoformat(fact["at"]) for fact in await self._read_run(job)), default=None)
+        facts = await self._read_run(job, run_name_of(job))
+        return min((datetime.fromisoformat(fact["at"]) for fact in facts), default=None)
 
-    async def _read_run(self, job: ReplayJob) -> list[dict[str, Any]]:
-        admin = await self._context.clusters.connect(destination_cluster(job.spec), job.namespace)
-        return await AuditLog(admin, self._context.fence).read_run(f"{job.namespace}/{job.name}", run_name_of(job))
+    async def _read_run(self, job: ReplayJob, run: str) -> list[dict[str, Any]]:
+        return await AuditLog(await self._connect(job), self._context.fence).read_run(
+            f"{job.namespace}/{job.name}", run
+        )
+
+    async def _connect(self, job: ReplayJob) -> KafkaAdmin:
+        return await self._context.clusters.connect(destination_cluster(job.spec), job.namespace)
 
     async def _write(self, job: ReplayJob, *entries: AuditEntry) -> None:
         """Write entries to the audit log of the replay's target cluster, unless it is a dry run or all are written."""
@@ -202,7 +228,7 @@ class ReplayAudit:
         if trace_id is not None:
             entries = tuple(replace(entry, detail={**entry.detail, "traceId": trace_id}) for entry in entries)
         cluster = context.clusters.resolve(destination_cluster(job.spec), job.namespace)
-        admin = await context.clusters.connect(destination_cluster(job.spec), job.namespace)
+        admin = await self._connect(job)
         await context.audit.write(
             job, cluster, admin, entries, "the replay can't continue until its next step is recorded"
         )

@@ -14,7 +14,7 @@ from sluice.engine.replay.approval import check_approvals
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.dismissed_markers import find_following_markers
-from sluice.engine.replay.identity import ledger_key_of
+from sluice.engine.replay.identity import ledger_key_of, read_ended_twin
 from sluice.engine.replay.planning.changed_spec import find_waiting_start, require_no_rival_among
 from sluice.engine.replay.step import ReplayPass
 from sluice.engine.runtime.bulk import get_readable
@@ -50,8 +50,10 @@ async def read_entry(
     """
     key = ledger_key_of(job)
     entry = await ledger.read(key)
-    if entry is not None and (entry.state is not LedgerState.PLANNED or entry.uid == job.uid):
-        return ReplayState(entry.state), ReplayPass(context=context, kafkas=kafkas, ledger=ledger, entry=entry)
+    is_valid = entry is not None and (entry.state is not LedgerState.PLANNED or entry.uid == job.uid)
+    valid = entry if is_valid else await read_ended_twin(ledger, job)
+    if valid is not None:
+        return ReplayState(valid.state), ReplayPass(context=context, kafkas=kafkas, ledger=ledger, entry=valid)
     now = context.clock()
     empty = LedgerEntry(
         key=key,

@@ -3,13 +3,14 @@
 import asyncio
 import logging
 from collections.abc import Sequence
+from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import Final
 from weakref import WeakValueDictionary
 
 from sluice.api.objects import Key, ReplayJob
 from sluice.api.reasons import Reason
-from sluice.api.replay import Mode, ReplayPhase
+from sluice.api.replay import Mode, ReplayJobSpec, ReplayPhase
 from sluice.api.replay_estimate import ReplayEstimate
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_selection import Provenance
@@ -18,12 +19,20 @@ from sluice.engine.replay.approval import check_approvals, count_needed_approval
 from sluice.engine.replay.archive import find_gone_sources
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.clusters import ReplayClusters, workers_of
-from sluice.engine.replay.identity import ledger_key_of, positions_of, publish_replay_event
+from sluice.engine.replay.identity import (
+    ledger_key_of,
+    positions_of,
+    publish_replay_event,
+    read_ended_twin,
+    twin_key_of,
+)
 from sluice.engine.replay.outcomes import complete_by_earlier_specs
 from sluice.engine.replay.planning.changed_spec import check_order, check_still_waiting, hashes_of
 from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.planning.estimate import estimate_dry_run, explain_no_estimate
+from sluice.engine.replay.planning.expression_checks import restore_expression_warnings
 from sluice.engine.replay.planning.frozen_plan import make_frozen_plan, recheck_plan, refresh_entry_warnings
+from sluice.engine.replay.planning.repeats import check_repeats, hide_own_filter
 from sluice.engine.replay.planning.residency import explain_residency_breach
 from sluice.engine.replay.planning.schemas import recover_schemas
 from sluice.engine.replay.step import ReplayPass
@@ -85,17 +94,17 @@ async def freeze_source(job: ReplayJob, context: Context) -> ReplayReport | None
 
 
 class ReplayPlanner:
-    """Plans Copies and Redrives; Redrives of one topic's waiting dead letters are planned one at a time."""
+    """Plans Copies and Redrives; replays that could take the same records are planned one at a time."""
 
     def __init__(self) -> None:
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
-        """By dead-letter topic: a Redrive of waiting dead letters has to find the plan of another in the ledger."""
+        """By dead-letter topic, or by source and target: a replay has to find the plan of another in the ledger."""
 
     async def plan(self, job: ReplayJob, current: ReplayPass) -> ReplayReport:
         """Freeze a plan in the ledger, or refuse the replay."""
-        if not is_redrive_from_waiting(job.spec):
-            return await self._plan(job, current)
-        async with self._turns.setdefault(job.spec.source.topic, asyncio.Lock()):
+        async with AsyncExitStack() as turns:
+            for name in _list_turns(job.spec):
+                await turns.enter_async_context(self._turns.setdefault(name, asyncio.Lock()))
             return await self._plan(job, current)
 
     async def plan_dismissal(self, job: ReplayJob, current: ReplayPass) -> ReplayReport:
@@ -128,6 +137,15 @@ class ReplayPlanner:
             entry = replace(entry, schemas=schemas, lasting=new_plan.lasting, leader_epochs=planned.leader_epochs)
             await _freeze_entry(job, current, entry)
         return await _report_with_estimate(job, current, planned.plan, schemas, withheld=preview.withheld)
+
+
+def _list_turns(spec: ReplayJobSpec) -> list[str]:
+    """The locks that planning takes. They are sorted, so that two replays can't wait for each other."""
+    if is_redrive_from_waiting(spec):
+        return [spec.source.topic]
+    if spec.mode is not Mode.COPY or spec.dry_run:
+        return []
+    return sorted(f"{part.source.topic} {part.target.topic}" for part in spec.parts)
 
 
 async def show_plan(job: ReplayJob, current: ReplayPass) -> ReplayReport:
@@ -183,6 +201,7 @@ async def recheck(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:
     why = explain_residency_breach(context, job, everywhere=entry.lasting is not None)
     why = why or explain_missing_confirmation(job.spec, find_at_most_once(context, job, written_topics(job.spec)))
     why = why or await check_still_waiting(context, current.kafkas.target, job, entry.plan)
+    why = why or await check_repeats(context, current.kafkas.target, job, entry)
     if why is None:
         entry, why = await recheck_plan(context, current.kafkas, job, entry)
     if why is not None:
@@ -204,12 +223,13 @@ async def approve_takeover(job: ReplayJob, current: ReplayPass) -> ReplayReport 
 
 
 async def recheck_takeover(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:
-    """Refuse to continue another object's Redrive if its dead letters were taken since; else renew the warnings."""
+    """Refuse to continue another object's replay if others have taken its records since; else renew the warnings."""
     if not current.takes_over:
         return None
     context = current.context
     kafkas = current.kafkas
     why = await check_still_waiting(context, kafkas.target, job, current.entry.plan)
+    why = why or await check_repeats(context, kafkas.target, job, current.entry)
     if why is not None:
         return report_refused(why)
     current.entry = await refresh_entry_warnings(context, kafkas, current.ledger, job, current.entry)
@@ -229,11 +249,16 @@ async def read_entry(
         and job.status.plan is None
         and not await positions_of(kafkas.target, job)
     )
+    if entry is None or never_began or entry.successor == twin_key_of(job):
+        twin = await read_ended_twin(ledger, job)
+        if twin is not None:
+            return ReplayState(twin.state), ReplayPass(context=context, kafkas=kafkas, ledger=ledger, entry=twin)
     if entry is None or never_began:
         empty = _build_entry(context, job, LedgerState.PLANNED, empty_plan(context.clock()))
         return ReplayState.NEW, ReplayPass(
             context=context, kafkas=kafkas, ledger=ledger, entry=empty, never_began=never_began
         )
+    entry = await restore_expression_warnings(context, job, entry)
     return ReplayState(entry.state), ReplayPass(context=context, kafkas=kafkas, ledger=ledger, entry=entry)
 
 
@@ -270,7 +295,7 @@ async def _freeze_entry(job: ReplayJob, current: ReplayPass, entry: LedgerEntry)
     await add_finalizer(context, job)
     await read_fresh(context, job)
     epochs = entry.leader_epochs or await _read_leader_epochs(current.kafkas, job, entry.plan)
-    await current.ledger.write(replace(entry, leader_epochs=epochs))
+    await current.ledger.write(replace(entry, leader_epochs=epochs, filter=await hide_own_filter(context, job)))
     await ReplayAudit(context).record_plan(job, entry.plan)
 
 

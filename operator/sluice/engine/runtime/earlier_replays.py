@@ -6,8 +6,8 @@ from contextlib import aclosing
 from dataclasses import dataclass, replace
 from typing import Final
 
-from sluice.api.body import status_of
-from sluice.api.objects import Key, ReplayJob, parse, with_source_topic
+from sluice.api.body import Body, status_of
+from sluice.api.objects import InvalidSpecError, Key, ReplayJob, parse, with_source_topic
 from sluice.api.replay import ENDED, ReplayJobSpec
 from sluice.api.replay_plan import Place, ReplayPlan
 from sluice.engine.runtime.reconciler import Context
@@ -149,17 +149,27 @@ def _describe_replay(known: KnownReplay, copied: Mapping[Place, int], *, is_open
 
 
 def _has_open_object(context: Context, entry: LedgerEntry) -> bool:
-    return find_open_spec(context, entry) is not None
+    body = _find_object(context, entry)
+    return body is not None and status_of(body).get("phase") not in ENDED and find_spec(context, entry) is not None
 
 
-def find_open_spec(context: Context, entry: LedgerEntry) -> ReplayJobSpec | None:
-    """The spec of a ledger entry's ReplayJob, if that exists and hasn't ended."""
-    namespace, name, *_ = entry.key.split("/")
-    body = context.index.get(Key("ReplayJob", namespace, name))
-    if body is None or status_of(body).get("phase") in ENDED:
+def find_spec(context: Context, entry: LedgerEntry) -> ReplayJobSpec | None:
+    """The spec of a ledger entry's ReplayJob, if that still exists."""
+    body = _find_object(context, entry)
+    if body is None:
         return None
-    job: ReplayJob = parse({**body, "spec": with_source_topic(body), "status": {}})  # a plan may be large
-    return job.spec if ledger_key(namespace, name, job.spec) == entry.key else None
+    try:
+        job: ReplayJob = parse({**body, "spec": with_source_topic(body), "status": {}})  # a plan may be large
+    except InvalidSpecError:
+        if status_of(body).get("phase") in ENDED:
+            return None
+        raise  # it may still copy records
+    return job.spec if ledger_key(job.namespace, job.name, job.spec) == entry.key else None
+
+
+def _find_object(context: Context, entry: LedgerEntry) -> Body | None:
+    namespace, name, *_ = entry.key.split("/")
+    return context.index.get(Key("ReplayJob", namespace, name))
 
 
 def _map_places(

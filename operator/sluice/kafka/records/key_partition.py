@@ -21,13 +21,18 @@ def hash_key(key: bytes, partitioner: Partitioner) -> int:
     """The number whose remainder by the topic's partitions is the key's partition."""
     match partitioner:
         case Partitioner.MURMUR2:
-            return int(murmur2(key)) & 0x7FFFFFFF
+            return hash_murmur2(key) & 0x7FFFFFFF
         case Partitioner.CRC32:
             return zlib.crc32(key)
         case Partitioner.FNV1A:  # the absolute value of a signed number, where Java masks the sign
             hashed = hash_fnv1a(key)
             return min(hashed, 2**32 - hashed)
     raise ValueError("Sluice doesn't know which hash function a custom partitioner uses")
+
+
+def hash_murmur2(key: bytes) -> int:
+    """The 32-bit murmur2 hash, without a sign."""
+    return int(murmur2(key)) & 0xFFFFFFFF
 
 
 def hash_fnv1a(key: bytes) -> int:

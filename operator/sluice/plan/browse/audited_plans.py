@@ -7,6 +7,7 @@ from sluice.api.base import Model
 from sluice.api.erasure import ErasurePlan
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_rewind import RewindStatus
+from sluice.api.replay_selection import ValueSelection
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import Promotion, PromotionMode
@@ -60,7 +61,7 @@ def _select_fields(model: type[Model], entry: Entry) -> dict[str, Any]:
 
 def _describe_replay(entry: Entry) -> Sequence[PlanFact]:
     fields = {"clusterRef": _UNRECORDED_CLUSTER, **_select_fields(ReplayJobSpec, entry), "mode": _find_mode(entry)}
-    spec = ReplayJobSpec.model_validate(fields)
+    spec = _rebuild_spec(fields)
     if spec.mode is Mode.REWIND:
         facts = _describe_rewind(spec, entry)
     else:
@@ -68,6 +69,15 @@ def _describe_replay(entry: Entry) -> Sequence[PlanFact]:
     if "clusterRef" in entry:
         return facts
     return [fact for fact in facts if fact != describe_source_cluster(spec)]
+
+
+def _rebuild_spec(fields: dict[str, Any]) -> ReplayJobSpec:
+    """Parse a spec. With HMACs in place of its literals, the filter's expression may be longer than a spec allows."""
+    if "value" not in fields.get("select", ()):
+        return ReplayJobSpec.model_validate(fields)
+    stored = fields["select"]["value"]
+    value = ValueSelection.model_validate(stored | {"cel": "true"}).model_copy(update={"cel": str(stored["cel"])})
+    return ReplayJobSpec.model_validate(fields | {"select": fields["select"] | {"value": value}})
 
 
 def _find_mode(entry: Entry) -> Mode:

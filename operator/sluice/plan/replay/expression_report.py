@@ -6,6 +6,7 @@ from sluice.api.choices import ExpressionProblem, OnError
 from sluice.api.replay_plan import Place
 from sluice.api.replay_progress import ProblemRecords, ReplayProgress
 from sluice.api.replay_spec import ReplayJobSpec
+from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.replay.position.expression_problems import ProblemCount, count_unevaluated, describe_causes
 from sluice.plan.text import format_count
 
@@ -49,7 +50,9 @@ def describe_problems(problems: Sequence[ProblemRecords], *, included: bool, est
         )
     for problem in problems:
         if problem.cause is ExpressionProblem.DIFFERENT_TYPES:
+            # The reason quotes the comparison, whose literals must not reach the audit log.
+            example = describe_example(problem.model_copy(update={"reason": quote_record_text(problem.reason)}))
             yield (
                 f"in {about}{format_count(problem.records, 'record')}, the expression compares values of different"
-                f" types, which are never equal, such as at {describe_example(problem)}"
+                f" types, which are never equal, such as at {example}"
             )

@@ -26,6 +26,18 @@ def ledger_key(namespace: str, name: str, spec: ReplayJobSpec) -> str:
     return "/".join(parts)
 
 
+def make_twin(spec: ReplayJobSpec) -> ReplayJobSpec:
+    """The spec with ``readToEnd`` or ``onlyBack`` added or removed, which is the same replay under another ledger key.
+
+    Both fields are a part of keys that releases have stored, so they can't be left out of the hash.
+    """
+    if spec.mode is Mode.REWIND:
+        rewind = spec.rewind.model_copy(update={"only_back": not spec.rewind.only_back})
+        return spec.model_copy(update={"rewind_": rewind})
+    chosen = spec.source.range.model_copy(update={"read_to_end": not spec.source.range.read_to_end})
+    return spec.model_copy(update={"source_": spec.source.model_copy(update={"range": chosen})})
+
+
 def _identity(namespace: str, spec: ReplayJobSpec) -> str:
     """A hash of what a replay moves: equal for two specs exactly if running both would copy records twice.
 

@@ -24,8 +24,8 @@ from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, DamagedRan
 from sluice.plan.workers.pods import JobState, WorkerExit
 
 FROM_THERE: Final = (
-    "continuing could copy records twice. Check which records the target contains, and create a ReplayJob with a "
-    "different name whose range starts after those records"
+    "continuing could copy records twice. Check which records the target contains, delete this ReplayJob, and apply "
+    "it with another spec.runId and a range that starts after those records"
 )
 _GO_ON: Final = (
     "The records that were already copied remain in the target. To continue from there, delete this ReplayJob and "

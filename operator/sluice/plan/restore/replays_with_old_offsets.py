@@ -7,7 +7,11 @@ from typing import Final
 from sluice.api.objects import ReplayJob
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_range import End, Range, Start
-from sluice.api.replay_spec import Mode
+from sluice.api.replay_spec import Mode, ReplayJobSpec
+from sluice.plan.archive.commits import PartitionId
+from sluice.plan.replay.planning.earlier_replays import list_ranges, target_ids
+from sluice.plan.replay.planning.frozen_plan import topic_plans
+from sluice.plan.restore.progress import move_replay_plan
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.text import name_items
 from sluice.plan.times import format_time, round_to_ms
@@ -82,13 +86,24 @@ def describe_impossible_undo(names: list[str]) -> str:
     )
 
 
-@warning_sentence(WarningCode.COPIED_BEFORE_RESTORE)
-def describe_earlier_copy(job_name: str, names: list[str]) -> str:
-    """The warning about a replay that has copied to the same target from a source that was restored afterwards."""
-    return (
-        f"ReplayJob {job_name} copied records to this target before {name_items('topic', names, 'were')} restored from"
-        " an archive. Offsets have changed since then, so this replay may copy those records again"
-    )
+def move_to_restored_sources(earlier: ReplayPlan, plan: ReplayPlan, restored: RestoredTopics) -> ReplayPlan:
+    """The plan of a replay from before its sources' restore, as one that covers all their offsets in ``plan``."""
+    ends = {
+        PartitionId(previous_id, span.place[1]): span.end
+        for span in list_ranges(plan)
+        for previous_id in restored.previous_ids(span.source)
+    }
+    return move_replay_plan(earlier, restored.new_ids, ends)
+
+
+def list_restored_sources(
+    spec: ReplayJobSpec, earlier: ReplayPlan, plan: ReplayPlan, restored: RestoredTopics
+) -> list[str]:
+    """The sources of ``plan`` from which ``earlier`` copied to one of its targets before they were restored."""
+    targets = target_ids(plan)
+    spans = (span for span in list_ranges(earlier) if span.start < span.end and not span.targets.isdisjoint(targets))
+    copied = {restored.current_id(span.source) for span in spans if restored.is_previous(span.source)}
+    return sorted(topic.source for topic in topic_plans(spec, plan) if topic.source_id in copied)
 
 
 def refuse_after_earlier_copy(warning: str, *, is_same_run: bool) -> str:

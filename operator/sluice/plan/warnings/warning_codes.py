@@ -104,6 +104,7 @@ class WarningCode(StrEnum):
     # Other replays, and earlier specs of the same ReplayJob.
     COPIED_BEFORE = "CopiedBefore", Weight.HARM
     COPIED_UNLESS_PRESENT = "CopiedUnlessPresent", Weight.HARM
+    REPEATS_POSSIBLE = "RepeatsPossible", Weight.HARM
     MORE_COPIES = "MoreCopies", Weight.HARM
     UNKNOWN_COPIES = "UnknownCopies", Weight.HARM
     WAITING_ADVISED = "WaitingAdvised", Weight.HARM

@@ -15,6 +15,7 @@ from sluice.cel.operations import MISMATCHES, NotEvaluatedError, NullUsedError, 
 from sluice.kafka.records.codec import Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
+from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.replay.position.expression_problems import ProblemCount
 from sluice.schema.format_interface import MisfitError, NotJsonError, UnknownSchemaIdError
 from sluice.schema.schema import Schema
@@ -72,9 +73,11 @@ class ExpressionMatcher:
             elif spares_tombstones and columns.value_sizes[index] < 0 and self._on_error is not OnError.INCLUDE:
                 continue
             elif self._on_error is OnError.FAIL:
+                # The error may quote a literal, as of value.users["jane"], which must not reach the audit log.
+                why = result if isinstance(result, UnreadableValueError) else quote_record_text(str(result))
                 raise InvalidRecordError(
                     f"{where}, offset {columns.offsets[index]}: spec.select.value can't be evaluated for the"
-                    f" record: {result}. The replay of this partition stops before it",
+                    f" record: {why}. The replay of this partition stops before it",
                     advice="To continue there, delete this ReplayJob and apply it again with"
                     " spec.select.value.onError: Exclude or Include; or create another one whose expression checks"
                     " has(…) first, and whose range begins at status.progress.positions",

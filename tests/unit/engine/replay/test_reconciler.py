@@ -169,8 +169,8 @@ async def test_a_position_that_went_back_ends_it_for_good(world: World, restart:
         "PositionLost",
         (
             "the replay's committed position in partition 1 went back from 60 to 59; continuing could copy records "
-            "twice. Check which records the target contains, and create a ReplayJob with a different name whose range "
-            "starts after those records"
+            "twice. Check which records the target contains, delete this ReplayJob, and apply it with another "
+            "spec.runId and a range that starts after those records"
         ),
     )
     assert world.job.status["progress"]["positions"] == [60, 60, 60]

@@ -134,6 +134,6 @@ def test_comparisons_of_different_types_are_counted_with_an_example() -> None:
     problems = [problem("DifferentTypes", 9, "value.id == '7' compared int with string")]
     assert describe_outcome("again", plan(), progress(0, filtered=9, expression_problems=problems)).endswith(
         "in 9 records, the expression compares values of different types, which are"
-        " never equal, such as at offset 17 of partition 2: value.id == '7' compared int with string;"
+        " never equal, such as at offset 17 of partition 2: ‟value.id == '7' compared int with string”;"
         " 9 records didn't match the filters"
     )

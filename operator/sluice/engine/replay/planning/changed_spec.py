@@ -15,28 +15,27 @@ from contextlib import aclosing
 from dataclasses import replace
 from typing import Final
 
-from sluice.api.base import DRY_RUN_OF
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import Ordering
 from sluice.api.replay_plan import ReplayPlan
 from sluice.engine.replay.identity import ledger_key_of, positions_of
+from sluice.engine.replay.planning.repeats import warn_of_repeats
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.earlier_replays import (
     EarlierRun,
     compute_on_plan,
-    find_open_spec,
     read_progress,
     read_redrives,
 )
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
-from sluice.journal.ledger import KnownReplay, LedgerEntry, LedgerState, UnreadableEntry
+from sluice.journal.ledger import LedgerEntry, LedgerState, UnreadableEntry
 from sluice.journal.replay_positions import hand_over_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_ranges import NO_OFFSETS, RangesByPartition
-from sluice.plan.replay.ledger_key import ledger_key, run_name
+from sluice.plan.replay.ledger_key import make_twin, run_name
 from sluice.plan.replay.parallelism_change import plan_unassignment
 from sluice.plan.replay.planning.changed_spec import (
     describe_missing,
@@ -45,7 +44,6 @@ from sluice.plan.replay.planning.changed_spec import (
     find_overlapping_replays,
     plan_remainder,
 )
-from sluice.plan.replay.planning.duplicate_warnings import RepeatFinder
 from sluice.plan.replay.planning.earlier_replays import (
     ReplayHashes,
     count_common_offsets,
@@ -75,7 +73,6 @@ from sluice.plan.replay.recreated_topics import (
 from sluice.plan.warnings.stored_warnings import (
     add_warnings,
 )
-from sluice.plan.warnings.warning_codes import ReplayWarning
 
 _AGAIN_SECONDS: Final = 15.0
 
@@ -106,7 +103,7 @@ async def subtract_earlier_copies(
         return remainder
     if skips_by_provenance(job.spec) and (why := await _check_marks(context, admin, job, remainder.plan)) is not None:
         return PlanResult(None, why)
-    repeats = await _warn_of_repeats(context, admin, job, remainder.plan)
+    repeats = await warn_of_repeats(context, admin, job, remainder.plan)
     return replace(remainder, plan=add_warnings(remainder.plan, repeats))
 
 
@@ -140,32 +137,6 @@ async def _check_marks(context: Context, admin: KafkaAdmin, job: ReplayJob, plan
 
 def _source_ids(plan: ReplayPlan) -> set[str]:
     return {topic.source_id for topic in plan.topics or ()} or {plan.source_topic_id}
-
-
-async def _warn_of_repeats(
-    context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan
-) -> list[ReplayWarning]:
-    """Warn of the other replays in the ledger that copy some of the plan's offsets to the same targets."""
-    repeats = await asyncio.to_thread(RepeatFinder, job.spec, plan)
-    key = ledger_key_of(job)
-    real_job_name = job.annotations.get(DRY_RUN_OF) if job.spec.dry_run else None
-    real_job_key = ledger_key(job.namespace, real_job_name, job.spec) if real_job_name else key
-
-    def counts(other: str) -> bool:
-        """Whether to warn of a replay: not of the ReplayJob that a dry run stands for, which would continue."""
-        return other != real_job_key and not (real_job_name and is_same_run(real_job_key, other))
-
-    async with aclosing(context.ledgers.open(admin).find_replays(target_ids(plan), counts)) as entries:
-        async for known in entries:
-            if isinstance(known, UnreadableEntry):
-                repeats.add_unreadable(known.key)
-            elif await compute_on_plan(known.entry.plan, repeats.overlaps, known.entry.plan):
-                own = is_same_run(key, known.entry.key)
-                earlier = (await _read_progress(context, admin, known, job, own)).earlier
-                # Earlier specs of this ReplayJob copy no more: what they have left is taken before anything begins.
-                earlier = replace(earlier, open=False) if own else earlier
-                await compute_on_plan(earlier.plan, repeats.add, earlier, find_open_spec(context, known.entry))
-    return repeats.warnings()
 
 
 async def check_order(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: LedgerEntry) -> str | None:
@@ -262,6 +233,8 @@ async def _find_earlier_runs(
     """
     key = ledger_key_of(job)
     own = hashes_of(job)
+    twin = ReplayHashes.of(job.namespace, job.name, make_twin(job.spec))
+    is_across = is_cross_cluster(job.spec)
     likeness_by_key = await compute_on_plan(plans[0], list_replay_variants, job.namespace, job.name, job.spec)
     wanted = await asyncio.to_thread(index_ranges, (span for plan in plans for span in list_ranges(plan)))
     ledger = context.ledgers.open(admin)
@@ -272,17 +245,15 @@ async def _find_earlier_runs(
                 continue
             # The likeness has the hashes by which specs are compared. Older releases didn't store it, so it is looked
             # up among the variants of the present spec.
-            entry = replace(known.entry, likeness=known.entry.likeness or likeness_by_key.get(known.entry.key))
+            likeness = known.entry.likeness or likeness_by_key.get(known.entry.key)
+            if likeness is not None and likeness == twin:  # it has requested the same range
+                likeness = replace(likeness, asked=own.asked)
+            entry = replace(known.entry, likeness=likeness)
             reaches = (span.start < other.end for span, other in pair_ranges(wanted, list_ranges(entry.plan)))
             if entry.likeness == own or any(reaches):
-                runs.append(await _read_progress(context, admin, replace(known, entry=entry), job, own=True))
+                found = replace(known, entry=entry)
+                runs.append(await read_progress(context, admin, found, is_own=True, is_cross_cluster=is_across))
     return runs
-
-
-async def _read_progress(
-    context: Context, admin: KafkaAdmin, known: KnownReplay, job: ReplayJob, own: bool
-) -> EarlierRun:
-    return await read_progress(context, admin, known, is_own=own, is_cross_cluster=is_cross_cluster(job.spec))
 
 
 async def _list_written_topics(admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan, other: ReplayPlan) -> list[str]:

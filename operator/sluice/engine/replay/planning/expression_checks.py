@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from pydantic import ValidationError
 
@@ -15,6 +16,7 @@ from sluice.cel.schema_check import is_plain_json
 from sluice.engine.runtime.bulk import cluster_key_of
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_topics_with_field, read_cluster
+from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.replay.planning.expression_checks import (
     ExpressionFindings,
     check_expressions,
@@ -22,8 +24,10 @@ from sluice.plan.replay.planning.expression_checks import (
     list_topics_with_values,
     warn_of_expression,
 )
+from sluice.plan.replay.planning.selection import selection_warnings
 from sluice.plan.replay.planning.topics import split_by_source
-from sluice.plan.warnings.warning_codes import ReplayWarning
+from sluice.plan.warnings.stored_warnings import add_warnings, read_warnings
+from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode
 from sluice.schema.schema import Schema, Schemas
 
 TopicsWithSchemas = Mapping[str, tuple[Body, TopicSchema]]
@@ -77,6 +81,18 @@ async def warn_of_expressions(
     found = await asyncio.to_thread(check_expressions, job.spec, schemas)
     topic = job.spec.source.topic if names_topic else None
     return [warn_of_expression(finding).about_topic(topic) for finding in (*found.refusals, *found.warnings)]
+
+
+async def restore_expression_warnings(context: Context, job: ReplayJob, entry: LedgerEntry) -> LedgerEntry:
+    """Add the warnings about expressions to a plan from the ledger, which doesn't store them."""
+    if job.status.plan is not None:
+        warnings = read_warnings(job.status.plan)
+    elif entry.state is LedgerState.PLANNED:
+        warnings = [*selection_warnings(job.spec), *await warn_of_frozen_expressions(context, job, entry.schemas)]
+    else:
+        return entry
+    mistakes = [warning for warning in warnings if warning.code is WarningCode.EXPRESSION_MISTAKE]
+    return replace(entry, plan=add_warnings(entry.plan, mistakes)) if mistakes else entry
 
 
 async def warn_of_frozen_expressions(

@@ -6,32 +6,33 @@ from contextlib import aclosing
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.replay import Wanted
 from sluice.api.replay_rewind import Rewind
-from sluice.engine.replay.identity import ledger_key_of
+from sluice.engine.replay.identity import ledger_key_of, twin_key_of
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import AuditLog
 from sluice.journal.audit_entries import AuditFact
 from sluice.journal.rewind_ledger import RewindEntries, RewindEntry, RewindLedger, RewindState
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.replay.ledger_key import hash_rewind, run_name
+from sluice.plan.replay.ledger_key import hash_rewind, make_twin, run_name
 from sluice.plan.restore import replays_with_old_offsets
 
 
 async def read_own_entries(context: Context, admin: KafkaAdmin, ledger: RewindLedger, job: ReplayJob) -> RewindEntries:
     """Read the entries of Rewinds with this name, ``runId`` and ``spec.rewind``, whichever name their cluster had.
 
-    The ledger key has the cluster's name, but the ledger belongs to the Kafka. Raises as `RewindLedger.read`.
+    The ledger key has the cluster's name, but the ledger belongs to the Kafka. The entries of the Rewind's twin count
+    too. Raises as `RewindLedger.read`.
     """
     key = ledger_key_of(job)
-    wanted = hash_rewind(job.spec.rewind)
+    wanted = {key: hash_rewind(job.spec.rewind), twin_key_of(job): hash_rewind(make_twin(job.spec).rewind)}
     entries = await ledger.read_all_specs(key)
-    hashes = {entry.key: entry.spec_hash for entry in entries if entry.spec_hash} | {key: wanted}
+    hashes = {entry.key: entry.spec_hash for entry in entries if entry.spec_hash} | wanted
     # Entries of earlier releases have no hash of their spec.
     if older := [entry for entry in entries if entry.key not in hashes]:
         hashes |= await _read_audited_hashes(context, admin, job, older)
 
     def is_own(entry: RewindEntry) -> bool:
         if entry.key in hashes:
-            return hashes[entry.key] == wanted
+            return hashes[entry.key] in wanted.values()
         # A plan for the same group whose spec isn't recorded anywhere may be this Rewind's, so it counts.
         return entry.plan is not None and entry.plan.group == job.spec.rewind.group
 

@@ -20,7 +20,7 @@ from sluice.engine.group.next_record import find_next_record
 from sluice.engine.group.start_positions import ACTIVE
 from sluice.engine.replay.approval import check_approvals, count_needed_approvals
 from sluice.engine.replay.audit import ReplayAudit
-from sluice.engine.replay.identity import ledger_key_of
+from sluice.engine.replay.identity import ledger_key_of, twin_key_of
 from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.rewind.earlier_runs import explain_previous_goal, explain_restored_rewind, read_own_entries
 from sluice.engine.replay.rewind.group_claims import describe_mistaken_name, explain_foreign_group, list_declared_topics
@@ -583,6 +583,8 @@ class RewindSteps:
 
 def _find_current_move(job: ReplayJob, state: _ObservedRewind) -> RewindPlan | None:
     """The Rewind's own plan in the ledger, if nothing has changed since and it has the requested direction."""
+    if state.entry is not None and state.entry.key == twin_key_of(job):
+        return None  # that plan may have left out moves forward
     rewind = job.spec.rewind
     plan = _find_current_plan(state.entry, RewindState.PLANNED, state.observed, only_forward=rewind.only_forward)
     return plan if plan is not None and new_group_offsets.fits_direction(rewind, plan) else None

@@ -1,10 +1,15 @@
-"""A plan's warnings about records that other replays have copied to the same topic, or are copying now."""
+"""A plan's warnings about records that other replays have copied to the same topic, or are copying now.
 
-from collections.abc import Iterable, Sequence
+`CopiedBefore`, `CopiedBeforeRestore` and `UnknownCopies` refuse a Copy. Repeats that its spec requests or guards
+against, and those that Sluice can't prove, have other codes.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_plan import Place, ReplayPlan
 from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.plan.offset_ranges import NO_OFFSETS, OffsetRanges, RangesByPartition
 from sluice.plan.replay.planning.earlier_replays import (
@@ -12,20 +17,24 @@ from sluice.plan.replay.planning.earlier_replays import (
     EarlierReplay,
     count_common_offsets,
     index_ranges,
+    is_other_run,
     list_ranges,
     pair_ranges,
+    ranges_from,
 )
+from sluice.plan.replay.planning.filter_overlap import FilterOverlap
 from sluice.plan.replay.planning.gaps import read_gaps
 from sluice.plan.replay.planning.range_warnings import quote_first_warning
 from sluice.plan.replay.planning.redrive import describe_targets, is_redrive_from_waiting
-from sluice.plan.text import format_count
+from sluice.plan.text import format_count, name_items
 from sluice.plan.warnings.stored_warnings import find_warnings
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, list_texts, warning_sentence
 
 _MOST_NAMED: Final = 5
 _AGAIN: Final = ": this replay copies them again"
-"""The ending that `_shorten` removes, also from the warnings of stored plans."""
+"""The words at which `_shorten` cuts a sentence, also in the warnings of stored plans."""
 _BUT_PRESENT: Final = ", except those that spec.skipPresent finds there"
+_REFUSING: Final = (WarningCode.COPIED_BEFORE, WarningCode.COPIED_BEFORE_RESTORE)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,16 +59,40 @@ class SharedOffsets:
     has_filter: bool = False
 
 
+@dataclass(frozen=True, kw_only=True)
+class RepeatFacts:
+    """The facts that decide whether offsets which a Copy shares with another replay are repeated records.
+
+    Attributes:
+        filters: whether records can match the filters of both replays.
+        emptied: the ids of the targets from which Kafka has deleted all copies of the other replay.
+        is_recognized: False if the other replay's copies don't have the headers that ``spec.skipPresent`` looks for.
+        restored: the sources that were restored since the other replay copied them to another Kafka cluster.
+    """
+
+    filters: FilterOverlap = FilterOverlap.CERTAIN
+    emptied: frozenset[str] = frozenset()
+    is_recognized: bool = True
+    restored: tuple[str, ...] = ()
+
+
+_NO_FACTS: Final = RepeatFacts()
+
+
 class RepeatFinder:
     """Compares a plan with other replays, one at a time, and warns of records that would be copied twice."""
 
-    def __init__(self, spec: ReplayJobSpec, plan: ReplayPlan) -> None:
+    def __init__(
+        self, spec: ReplayJobSpec, plan: ReplayPlan, key: str = "", positions: Mapping[Place, int] | None = None
+    ) -> None:
+        """``key`` is the replay's ledger key. If it has begun, only the offsets from its ``positions`` on count."""
         self._spec = spec
         self._plan = plan
-        self._wanted = index_ranges(list_ranges(plan))
+        self._key = key
+        self._wanted = index_ranges(ranges_from(list_ranges(plan), positions or {}))
         self._gaps = read_gaps(plan)
-        self._latest: list[tuple[str, str, SharedOffsets]] = []
-        """Each with the replay's time and ledger key."""
+        self._named: list[tuple[bool, str, str, ReplayWarning]] = []
+        """Each warning after the values by which it is sorted: whether it refuses, and its replay's time and key."""
         self._count = 0
         self._unreadable: list[str] = []
 
@@ -67,24 +100,28 @@ class RepeatFinder:
         """Whether another plan copies some of the same offsets to the same topic."""
         return count_common_offsets(self._wanted, list_ranges(other)) > 0
 
-    def add(self, other: EarlierReplay, other_spec: ReplayJobSpec | None = None) -> None:
-        """Compare the plan with another replay; ``other_spec`` is known while that replay may copy more."""
-        if (shared := self._find_shared_offsets(other, other_spec)) is not None:
+    def add(
+        self, other: EarlierReplay, other_spec: ReplayJobSpec | None = None, facts: RepeatFacts = _NO_FACTS
+    ) -> None:
+        """Compare the plan with another replay; ``other_spec`` is known while its ReplayJob exists."""
+        if facts.filters is FilterOverlap.NONE:
+            return
+        if (shared := self._find_shared_offsets(other, other_spec, facts.emptied)) is not None:
+            warning = self._warn(other, shared, facts)
             self._count += 1
-            self._latest.append((other.at, other.key, shared))
-            self._latest.sort(key=lambda item: item[:2], reverse=True)
-            del self._latest[_MOST_NAMED:]
+            self._named.append((warning.code in _REFUSING, other.at, other.key, warning))
+            self._named.sort(key=lambda item: item[:3], reverse=True)
+            del self._named[_MOST_NAMED:]
 
     def add_unreadable(self, key: str) -> None:
         """Note a replay to the same topics whose entry in the ledger can't be read."""
         self._unreadable = [*self._unreadable, "/".join(key.split("/")[:2])][:_MOST_NAMED]
 
     def warnings(self) -> list[ReplayWarning]:
-        """Warnings about records that the plan would copy twice, the latest first."""
+        """Warnings about records that the plan would copy twice: those that refuse it first, and then the latest."""
         spec = self._spec
         target = describe_targets(spec)
-        warn = warn_of_repeats_unless_present if spec.skip_present else warn_of_repeats
-        warnings = [warn(shared, has_own_filter=_has_filter(spec)) for _, _, shared in self._latest]
+        warnings = [warning for *_, warning in self._named]
         if more := self._count - len(warnings):
             warnings.append(warn_of_more_copies(more, target))
         if warnings and spec.mode is Mode.REDRIVE and not is_redrive_from_waiting(spec):
@@ -93,11 +130,31 @@ class RepeatFinder:
             warnings.append(warn_of_unknown_copies(self._unreadable, target))
         return warnings
 
-    def _find_shared_offsets(self, other: EarlierReplay, other_spec: ReplayJobSpec | None) -> SharedOffsets | None:
+    def _warn(self, other: EarlierReplay, shared: SharedOffsets, facts: RepeatFacts) -> ReplayWarning:
+        spec = self._spec
+        is_copy = spec.mode is Mode.COPY
+        # Workers search the target only when they begin, so they don't find what the other replay copies later.
+        if spec.skip_present and facts.is_recognized and not (is_copy and shared.left):
+            return warn_of_repeats_unless_present(shared, has_own_filter=_has_filter(spec))
+        if facts.filters is FilterOverlap.UNKNOWN:
+            return warn_of_possible_repeats(shared, is_requested=False)
+        if is_copy and is_other_run(self._key, other.key):
+            return warn_of_possible_repeats(shared, is_requested=True)
+        if facts.restored:
+            return describe_earlier_copy(other.name, facts.restored)
+        return warn_of_repeats(shared, has_own_filter=_has_filter(spec))
+
+    def _find_shared_offsets(
+        self, other: EarlierReplay, other_spec: ReplayJobSpec | None, emptied: frozenset[str]
+    ) -> SharedOffsets | None:
+        done = [span for span in other.done if not span.targets <= emptied]
+        if other.restored and self._spec.mode is Mode.COPY:
+            done = [_end_at_planning(span, other.plan.planned_at) for span in done]
         other_gaps = read_gaps(other.plan)
-        copied = self._count_shared(other.done, other_gaps, other.handled if other.known else {})
+        copied = self._count_shared(done, other_gaps, other.handled if other.known else {})
         left = self._count_shared(other.left, other_gaps, {})
-        has_left_out = other.counts.left_out > 0
+        # A range that ends at a time is read to the end of its partitions, and the later records aren't counted.
+        has_left_out = other.counts.left_out > 0 or any(span.until for span in done)
         if other.known and has_left_out:
             copied = min(copied, other.counts.records)
         if not copied and not left:
@@ -138,6 +195,12 @@ class RepeatFinder:
         return ", ".join(sorted({topic.target for topic in self._plan.topics if topic.target_id in ids}))
 
 
+def _end_at_planning(span: CopiedRange, planned_at: datetime) -> CopiedRange:
+    """Limit a range whose offsets a restore has changed: its replay copied no record that was written later."""
+    end = planned_at + timedelta(seconds=1)  # a plan's time has whole seconds
+    return span._replace(until=min(span.until or end, end))
+
+
 def _has_filter(spec: ReplayJobSpec) -> bool:
     """Whether a replay copies only those records of its range that it selects."""
     return spec.select is not None or bool(spec.exclude_replayed)
@@ -154,6 +217,22 @@ def warn_of_repeats(shared: SharedOffsets, *, has_own_filter: bool) -> str:
 def warn_of_repeats_unless_present(shared: SharedOffsets, *, has_own_filter: bool) -> str:
     """The target gets those records twice that the replay doesn't recognize there."""
     return warn_of_repeats(shared, has_own_filter=has_own_filter).text + _BUT_PRESENT
+
+
+@warning_sentence(WarningCode.REPEATS_POSSIBLE)
+def warn_of_possible_repeats(shared: SharedOffsets, *, is_requested: bool) -> str:
+    """The target gets records twice on request, or if two filters overlap in a way that Sluice can't prove."""
+    why = ", as its spec.runId requests" if is_requested else " if they match the filters of both replays"
+    return f"{_describe_shared_offsets(shared)}{_AGAIN}{why}"
+
+
+@warning_sentence(WarningCode.COPIED_BEFORE_RESTORE)
+def describe_earlier_copy(job_name: str, names: Sequence[str]) -> str:
+    """The warning about a replay that has copied to the same target from a source that was restored afterwards."""
+    return (
+        f"ReplayJob {job_name} copied records to this target before {name_items('topic', names, 'were')} restored from"
+        " an archive. Offsets have changed since then, so this replay may copy those records again"
+    )
 
 
 def _describe_shared_offsets(shared: SharedOffsets) -> str:
@@ -195,6 +274,20 @@ def warn_of_unknown_copies(jobs: Sequence[str], target: str) -> str:
     )
 
 
+def is_new_rival(key: str, plan: ReplayPlan, other: EarlierReplay, *, takes_over: bool) -> bool:
+    """Whether another replay counts against a frozen plan that is about to start, or that a new object ``takes_over``.
+
+    The plan was judged when it was made, so only what may have been copied since then counts.
+    """
+    planned_at = plan.planned_at
+    # Of two plans that wait for their start, the older one may run.
+    if not (other.begun or takes_over) and (other.plan.planned_at, other.key) > (planned_at, key):
+        return False
+    if find_warnings(plan, *_REFUSING):  # these were accepted, or the plan is from a release that only warned
+        return other.plan.planned_at > planned_at
+    return not other.ended or datetime.fromisoformat(other.at) >= planned_at
+
+
 def find_repeats(plan: ReplayPlan) -> list[str]:
     """The warnings of a plan that name a replay which has copied some of its records, or may have."""
     return list_texts(find_warnings(plan, WarningCode.COPIED_BEFORE, WarningCode.UNKNOWN_COPIES))
@@ -205,7 +298,7 @@ def describe_repeats(plan: ReplayPlan, present: int) -> str | None:
 
     ``present`` is the number of records that spec.skipPresent found in the target; with 0 it prevented no duplicate.
     """
-    repeats = find_warnings(plan, WarningCode.COPIED_BEFORE)
+    repeats = find_warnings(plan, WarningCode.COPIED_BEFORE, WarningCode.REPEATS_POSSIBLE)
     if not present:
         repeats += find_warnings(plan, WarningCode.COPIED_UNLESS_PRESENT)
     quoted = quote_first_warning([_shorten(warning.text) for warning in repeats])
@@ -214,4 +307,4 @@ def describe_repeats(plan: ReplayPlan, present: int) -> str | None:
 
 def _shorten(sentence: str) -> str:
     """The sentence without its ending, which is about a replay that has yet to run."""
-    return sentence.removesuffix(_BUT_PRESENT).removesuffix(_AGAIN)
+    return sentence.partition(_AGAIN)[0]

@@ -17,7 +17,7 @@ from sluice.api.replay_redrive import Redrive
 from sluice.api.replay_spec import Ordering, ReplayJobSpec
 from sluice.api.replay_validation import Validation
 from sluice.plan.offset_ranges import RangesByPartition
-from sluice.plan.replay.ledger_key import ledger_key
+from sluice.plan.replay.ledger_key import ledger_key, make_twin
 from sluice.plan.replay.position.offset_metadata import NOTHING, Counts
 
 _HASH_AT: Final = 3
@@ -89,7 +89,7 @@ def _on_error(spec: ReplayJobSpec, on_error: OnError) -> ReplayJobSpec:
 
 
 def list_replay_variants(namespace: str, name: str, spec: ReplayJobSpec) -> dict[str, ReplayHashes]:
-    """The ledger keys and hashes of specs that differ from ``spec`` only in validation or ``onError``.
+    """The ledger keys and hashes of specs that differ from ``spec`` or its twin only in validation or ``onError``.
 
     Ledger entries of releases that stored no hashes can be recognized only by these keys.
     """
@@ -98,7 +98,10 @@ def list_replay_variants(namespace: str, name: str, spec: ReplayJobSpec) -> dict
         validations.append(spec.validation)
     on_error = list(OnError) if spec.select is not None and spec.select.value is not None else [OnError.FAIL]
     own = ReplayHashes.of(namespace, name, spec)
-    variants = [spec.model_copy(update={"validation": validation}) for validation in validations]
+    variants = [
+        one.model_copy(update={"validation": validation})
+        for one, validation in product((spec, make_twin(spec)), validations)
+    ]
     return {
         ledger_key(namespace, name, _on_error(variant, error)): replace(own, on_error=error)
         for variant, error in product(variants, on_error)
@@ -213,6 +216,12 @@ def is_same_run(key: str, other: str) -> bool:
     """Whether two ledger keys belong to different specs of one ReplayJob with the same ``runId``."""
     first, second = key.split("/", _RUN_AT), other.split("/", _RUN_AT)
     return key != other and first[:_HASH_AT] == second[:_HASH_AT] and first[_RUN_AT:] == second[_RUN_AT:]
+
+
+def is_other_run(key: str, other: str) -> bool:
+    """Whether two ledger keys belong to one ReplayJob with different values of ``runId``."""
+    first, second = key.split("/", _RUN_AT), other.split("/", _RUN_AT)
+    return first[:_HASH_AT] == second[:_HASH_AT] and first[_RUN_AT:] != second[_RUN_AT:]
 
 
 class CopiedRange(NamedTuple):

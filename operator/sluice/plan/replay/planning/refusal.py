@@ -5,7 +5,7 @@ in a stored plan show what its ReplayJob has accepted.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from sluice.api.replay_risks import Risk
@@ -13,8 +13,21 @@ from sluice.api.replay_spec import Mode, ReplayJobSpec
 from sluice.plan.text import format_count, join_sentences
 from sluice.plan.warnings.warning_codes import ReplayWarning
 
-_RISKS_OF_MODE: Final = {Mode.COPY: frozenset(Risk), Mode.REDRIVE: frozenset(Risk) - {Risk.START_DELETED}}
-"""A Redrive sends the dead letters that remain, however many have expired."""
+_SOLUTIONS_OF_REPEATS: Final[Mapping[str, str]] = {
+    Risk.COPIED_BEFORE: (
+        "to finish an earlier replay, let it run or apply its ReplayJob again. Otherwise choose a range or a filter "
+        "that leaves those records out, or set spec.skipPresent after that replay has ended (by: Provenance finds only "
+        "copies that have provenance headers)"
+    ),
+    Risk.COPIED_BEFORE_RESTORE: "start the range at a time after the records that were copied",
+    Risk.UNKNOWN_COPIES: "upgrade the operator to that version",
+}
+"""These risks can have a warning for each of several replays, so their solution follows them only once."""
+_RISKS_OF_MODE: Final = {
+    Mode.COPY: frozenset(Risk),
+    Mode.REDRIVE: frozenset(Risk).difference([Risk.START_DELETED], _SOLUTIONS_OF_REPEATS),
+}
+"""A Redrive sends the dead letters that remain, however many have expired. Its command asks before repeats."""
 _MOST_OF_ONE_RISK: Final = 3
 """A replay of 200 topics may have the same risk in each, and its refusal has to fit into a condition."""
 
@@ -40,6 +53,8 @@ def explain_refusal(spec: ReplayJobSpec, problems: Sequence[str], warnings: Iter
         sentences += texts[:_MOST_OF_ONE_RISK]
         if further := texts[_MOST_OF_ONE_RISK:]:
             sentences.append(f"the plan has {format_count(len(further), 'more warning')} with the code {code}")
+        if code in _SOLUTIONS_OF_REPEATS:
+            sentences.append(_SOLUTIONS_OF_REPEATS[code])
     if texts_by_code:
         sentences.append(_describe_exception([*(spec.accept or ()), *texts_by_code], has_problems=bool(problems)))
     return join_sentences(sentences) or None

@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -14,6 +14,7 @@ from sluice.api.replay_spec import Ordering, ReplayJobSpec
 from sluice.api.replay_validation import Samples
 from sluice.cel.expressions import compile_cel
 from sluice.cel.regex import compile_regex
+from sluice.plan.records.record_redaction import quote_record_text
 from sluice.plan.text import join_some, name_items
 from sluice.plan.warnings.warning_codes import ReplayWarning, WarningCode, warning_sentence
 from sluice.schema.record_schema_version_lookup import LIST_VERSIONS, VersionFinder
@@ -94,18 +95,20 @@ def explain_bad_selection(spec: ReplayJobSpec, *, is_new: bool = False) -> str |
     A CEL expression that doesn't compile is always refused. An expression that compiles, but has a part that always
     fails, is refused only if the ReplayJob ``is_new``.
     """
+    # The error may quote a key. An admitted ReplayJob's refusal goes to the audit log, which leaves quotations out.
+    quote: Callable[[str], str] = str if is_new else quote_record_text
     for field, expression in _expressions(spec):
         try:
             compile_regex(expression)
         except ValueError as error:
-            return f"{field} isn't a valid regular expression (RE2): {error}; correct it"
+            return f"{field} isn't a valid regular expression (RE2): {quote(str(error))}; correct it"
     if spec.select is not None and spec.select.value is not None:
         try:
             mistake = compile_cel(spec.select.value.cel).mistake
         except ValueError as error:
             mistake, is_new = str(error), True
         if mistake and is_new:
-            return f"spec.select.value.cel isn't a valid CEL expression: {mistake}; correct it"
+            return f"spec.select.value.cel isn't a valid CEL expression: {quote(mistake)}; correct it"
     return None
 
 
